@@ -94,8 +94,40 @@ test("checkTxn: nested branches may overlap each other, but not the operations a
   assert.equal(check([del("a", "z"), nested([nested([], [put("m")])])]), errors.DuplicateKey);
 });
 
-test("checkTxn: in the duplicate-key check, a range end of \\0 is not open-ended, as in etcd (TX-04)", () => {
-  assert.equal(check([del("a", "\0"), put("b")]), undefined);
+test("checkTxn: nested transactions put and delete one key → refused in both orders (TX-04)", () => {
+  assert.equal(check([nested([del("a")]), nested([put("a")])]), errors.DuplicateKey);
+  assert.equal(check([nested([put("a")]), nested([], [del("a")])]), errors.DuplicateKey);
+  assert.equal(check([nested([put("a")], [del("a")])]), undefined);
+});
+
+test("checkTxn: a put within an open-ended delete → refused only if it keeps what was deleted (TX-04)", () => {
+  const keeping = (key: string, field: "ignoreValue" | "ignoreLease"): RequestOp => ({
+    kind: "put",
+    put: { ...emptyPutRequest(), key, [field]: true },
+  });
+  const clear = del("b", "\0");
+  assert.equal(check([clear, put("b")]), undefined);
+  assert.equal(check([clear, keeping("b", "ignoreValue")]), errors.DuplicateKey);
+  assert.equal(
+    check([nested([], [clear]), nested([keeping("c", "ignoreLease")])]),
+    errors.DuplicateKey,
+  );
+  assert.equal(check([clear, keeping("a", "ignoreValue")]), undefined);
+  assert.equal(check([keeping("b", "ignoreValue"), clear]), undefined);
+  assert.equal(check([nested([clear], [keeping("b", "ignoreValue")])]), undefined);
+});
+
+test("checkTxn: an unknown operator or target, or an operand of another kind → refused (TX-08, DV-12)", () => {
+  const comparing = (fields: Partial<Compare>) => {
+    const compare = { result: 0, target: 0, key: "k", rangeEnd: "", operand: undefined, ...fields };
+    return checkTxn({ ...branch([]), compare: [compare] }, 128);
+  };
+  for (const fields of [{ result: 4 }, { result: -1 }, { target: 5 }, { target: -1 }]) {
+    assert.equal(comparing(fields), errors.InvalidCompare);
+  }
+  assert.equal(comparing({ operand: { kind: "modRevision", value: 7 } }), errors.InvalidCompare);
+  assert.equal(comparing({ operand: { kind: "createRevision", value: 0 } }), undefined);
+  assert.equal(comparing({ target: 2, operand: { kind: "modRevision", value: 7 } }), undefined);
 });
 
 test("checkTxn: a put within many overlapping deletes is refused (TX-04)", () => {

@@ -2,12 +2,13 @@
  * Validates requests before they are proposed or read, with the same checks for a standalone
  * request and for one inside a transaction. Pure; each check returns an error or undefined.
  */
-import type { Key } from "#base";
 import { type EtcdError, errors } from "#errors";
 import {
   AlarmAction,
   type AlarmRequest,
   AlarmType,
+  type Compare,
+  CompareResult,
   type DeleteRangeRequest,
   type PutRequest,
   type RangeRequest,
@@ -16,6 +17,7 @@ import {
   SortTarget,
   type TxnRequest,
 } from "#wire";
+import { hasConflictingWrites } from "./write-conflicts.ts";
 
 export type ValidationResult = EtcdError | undefined;
 
@@ -41,8 +43,7 @@ export function checkDeleteRange(request: DeleteRangeRequest): ValidationResult 
 export function checkTxn(request: TxnRequest, operationsMax: number): ValidationResult {
   return (
     checkTxnShape(request, operationsMax) ??
-    collectWrites(request.success, newWrites()) ??
-    collectWrites(request.failure, newWrites())
+    (hasConflictingWrites(request) ? errors.DuplicateKey : undefined)
   );
 }
 
@@ -63,7 +64,8 @@ function checkTxnShape(request: TxnRequest, budget: number): ValidationResult {
   const widest = Math.max(request.compare.length, request.success.length, request.failure.length);
   if (widest > budget) return errors.TooManyOps;
   for (const compare of request.compare) {
-    if (compare.key.length === 0) return errors.EmptyKey;
+    const refusal = checkCompare(compare);
+    if (refusal !== undefined) return refusal;
   }
   for (const branch of [request.success, request.failure]) {
     for (const op of branch) {
@@ -72,6 +74,22 @@ function checkTxnShape(request: TxnRequest, budget: number): ValidationResult {
     }
   }
   return undefined;
+}
+
+/** The kind of operand that each target is compared with, indexed by `CompareTarget`. */
+const OPERAND_KINDS = ["version", "createRevision", "modRevision", "value", "lease"] as const;
+
+/** Refuses a comparison that would not check what its sender meant (TX-08, DV-12). */
+function checkCompare({ key, result, target, operand }: Compare): ValidationResult {
+  if (key.length === 0) return errors.EmptyKey;
+  const kind = OPERAND_KINDS[target];
+  if (kind === undefined || result < 0 || result > CompareResult.NOT_EQUAL) {
+    return errors.InvalidCompare;
+  }
+  if (operand === undefined || operand.kind === kind) return undefined;
+  // An operand of another kind is read as zero, which is right only if it is zero.
+  const isZero = operand.kind === "value" ? operand.value.length === 0 : !operand.value;
+  return isZero ? undefined : errors.InvalidCompare;
 }
 
 function checkOp(op: RequestOp, budget: number): ValidationResult {
@@ -87,113 +105,4 @@ function checkOp(op: RequestOp, budget: number): ValidationResult {
     case "none":
       return errors.KeyNotFound;
   }
-}
-
-/** Keys put and intervals deleted by a list of operations, with all that is nested in them. */
-interface Writes {
-  readonly puts: Set<Key>;
-  deletes: Interval[];
-}
-
-/**
- * The key interval [lo, hi). The bounds are compared literally: etcd gives a "\0" end no special
- * meaning here. Lists of intervals are sorted and disjoint, so joining two takes one pass.
- * `--max-txn-ops` limits the sum of the list lengths along each nesting path.
- */
-interface Interval {
-  readonly lo: Key;
-  readonly hi: Key;
-}
-
-function newWrites(): Writes {
-  return { puts: new Set(), deletes: [] };
-}
-
-/**
- * Adds the writes of `ops` to `writes`, or refuses a key that is written twice (TX-04). The two
- * branches of a nested transaction may overlap, as only one of them runs.
- */
-function collectWrites(ops: readonly RequestOp[], writes: Writes): ValidationResult {
-  const own: Interval[] = [];
-  for (const op of ops) {
-    if (op.kind !== "deleteRange") continue;
-    const { key, rangeEnd } = op.deleteRange;
-    const hi = rangeEnd.length === 0 ? `${key}\0` : rangeEnd;
-    if (key < hi) own.push({ lo: key, hi });
-  }
-  own.sort((a, b) => (a.lo < b.lo ? -1 : a.lo > b.lo ? 1 : 0));
-  writes.deletes = join(writes.deletes, own);
-  for (const op of ops) {
-    if (op.kind !== "txn") continue;
-    const refusal = collectNested(op.txn, writes);
-    if (refusal !== undefined) return refusal;
-  }
-  for (const op of ops) {
-    if (op.kind !== "put") continue;
-    const { key } = op.put;
-    if (writes.puts.has(key) || isDeleted(writes, key)) return errors.DuplicateKey;
-    writes.puts.add(key);
-  }
-  return undefined;
-}
-
-function collectNested(txn: TxnRequest, writes: Writes): ValidationResult {
-  const success = newWrites();
-  const failure = newWrites();
-  const refusal =
-    collectWrites(txn.success, success) ??
-    collectWrites(txn.failure, failure) ??
-    addPuts(writes, success.puts, undefined) ??
-    addPuts(writes, failure.puts, success.puts);
-  if (refusal !== undefined) return refusal;
-  writes.deletes = join(join(writes.deletes, success.deletes), failure.deletes);
-  return undefined;
-}
-
-function addPuts(
-  writes: Writes,
-  puts: ReadonlySet<Key>,
-  sibling: ReadonlySet<Key> | undefined,
-): ValidationResult {
-  for (const key of puts) {
-    if (writes.puts.has(key) && sibling?.has(key) !== true) return errors.DuplicateKey;
-    if (isDeleted(writes, key)) return errors.DuplicateKey;
-    writes.puts.add(key);
-  }
-  return undefined;
-}
-
-/** The union of two sorted lists, itself sorted and disjoint. */
-function join(a: Interval[], b: Interval[]): Interval[] {
-  const joined: Interval[] = [];
-  let last: { lo: Key; hi: Key } | undefined;
-  let atA = 0;
-  let atB = 0;
-  while (atA < a.length || atB < b.length) {
-    const fromA = a[atA];
-    const fromB = b[atB];
-    const takesA = fromB === undefined || (fromA !== undefined && fromA.lo <= fromB.lo);
-    const next = (takesA ? fromA : fromB) as Interval;
-    if (takesA) atA += 1;
-    else atB += 1;
-    if (last === undefined || next.lo > last.hi) {
-      last = { lo: next.lo, hi: next.hi };
-      joined.push(last);
-    } else if (next.hi > last.hi) {
-      last.hi = next.hi;
-    }
-  }
-  return joined;
-}
-
-function isDeleted(writes: Writes, key: Key): boolean {
-  const { deletes } = writes;
-  let lo = 0;
-  let hi = deletes.length;
-  while (lo < hi) {
-    const middle = (lo + hi) >>> 1;
-    if ((deletes[middle] as Interval).lo <= key) lo = middle + 1;
-    else hi = middle;
-  }
-  return lo > 0 && key < (deletes[lo - 1] as Interval).hi;
 }

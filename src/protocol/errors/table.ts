@@ -293,6 +293,14 @@ const rows = {
   UnknownMethod: [Code.UNKNOWN, "etcdserver: unknown method"],
   /** The action or alarm type of an Alarm request is unknown. */
   InvalidAlarm: [Code.INVALID_ARGUMENT, "etcdserver: invalid alarm"],
+  /**
+   * A comparison of a transaction has an unknown operator or target, or its operand is in the field
+   * of another target, such as `mod_revision` with the target `VERSION`. Nothing was written.
+   */
+  InvalidCompare: [
+    Code.INVALID_ARGUMENT,
+    "etcdserver: invalid comparison: its result and target must be known, and its operand must match its target",
+  ],
   /** The request is not a protobuf message of the called method's type. */
   MalformedRequest: [
     Code.INTERNAL,

@@ -1,7 +1,7 @@
 /**
- * Evaluates a transaction's comparisons (TX-05 to TX-08). As in etcd, a comparison with an unknown
- * target treats its operands as equal, and a comparison with an unknown operator is true (DV-12).
- * No client sends either.
+ * Evaluates a transaction's comparisons (TX-05 to TX-08). Holdfast refuses a comparison with an
+ * unknown target or operator, but etcd and older releases can commit one. It must then do what it
+ * does there: an unknown target has equal operands, and an unknown operator is true (DV-12).
  */
 import type { Sliced, WorkBudget } from "#base";
 import type { RecordRef } from "#mvcc";
