@@ -44,7 +44,8 @@ class Model {
   compact(revision: number): string[] {
     const dropped: string[] = [];
     for (const [key, facts] of this.keys) {
-      const newest = facts.findLastIndex(({ main }) => main <= revision);
+      const first = facts.findIndex(({ main }) => main === revision);
+      const newest = first >= 0 ? first : facts.findLastIndex(({ main }) => main < revision);
       if (newest === -1) continue;
       const fact = facts[newest] as Fact;
       const isGone = fact.isTombstone && fact.main < revision;

@@ -364,7 +364,9 @@ export class KeyIndex {
     const { slots } = this;
     const older = slots.older(slot);
     const main = slots.main(slot);
-    if (main > revision) {
+    if (main === revision) this.countIfKept(slot, revision);
+    // One transaction can change a key twice, if it has an open-ended delete.
+    if (main > revision || this.history.main(older) === revision) {
       if (older === 0) return false;
       this.history.cut(older, revision, this.#cut);
       slots.setOlder(slot, this.#cut.head);
@@ -373,7 +375,6 @@ export class KeyIndex {
     }
     slots.setOlder(slot, 0);
     const isGone = slots.version(slot) === 0 && main < revision;
-    if (main === revision) this.countIfKept(slot, revision);
     this.dropped.add(isGone ? this.history.push(older, main, slots.sub(slot), true) : older);
     return isGone;
   }

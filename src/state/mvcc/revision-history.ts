@@ -107,11 +107,13 @@ export class RevisionHistory {
   }
 
   /**
-   * Detaches the revisions that a compaction at `revision` drops. Of the revisions <= `revision`,
-   * only the newest is kept, unless it is a tombstone below `revision` (CP-03).
+   * Detaches the revisions that a compaction at `revision` drops. A watch may start at `revision`,
+   * so every change in it is kept. If there is none, the newest before it is kept, unless that is a
+   * tombstone (CP-03).
    */
   cut(head: number, revision: number, result: Cut): void {
-    const last = this.find(head, revision);
+    let last = this.find(head, revision);
+    while (this.main(this.older(last)) === revision) last = this.older(last);
     result.head = head;
     result.dropped = 0;
     if (last === 0) return;

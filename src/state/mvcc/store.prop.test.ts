@@ -63,9 +63,8 @@ class Model {
     for (const fact of this.facts) if (fact.main <= this.compacted) newest.set(fact.key, fact);
     return this.facts
       .filter((fact) => {
-        if (fact.main > this.compacted) return true;
-        if (newest.get(fact.key) !== fact) return false;
-        return fact.value !== undefined || fact.main === this.compacted;
+        if (fact.main >= this.compacted) return true;
+        return newest.get(fact.key) === fact && fact.value !== undefined;
       })
       .map(({ main, sub, value }) => `${main}.${sub}${value === undefined ? "t" : ""}`);
   }
@@ -225,16 +224,14 @@ function readHistory(prng: Prng, store: MvccStore, model: Model): void {
   const found = store.changesFrom(lo, 1 + prng.below(30));
   if (lo < model.compacted) return assert.equal(found, "compacted");
   assert.ok(Array.isArray(found));
-  const wanted = model.facts.filter((fact) => fact.main >= Math.max(lo, model.compacted + 1));
+  const wanted = model.facts.filter((fact) => fact.main >= lo);
   const end = found.at(-1)?.revision ?? 0;
-  const seen = found
-    .filter(({ revision }) => revision > model.compacted)
-    .flatMap(({ revision, changes }) =>
-      changes.map(({ type, key, record, sub }) => {
-        assert.equal(decodeKeyValue(record).modRevision, revision);
-        return `${revision}.${sub} ${type} ${key} ${decodeKeyValue(record).value}`;
-      }),
-    );
+  const seen = found.flatMap(({ revision, changes }) =>
+    changes.map(({ type, key, record, sub }) => {
+      assert.equal(decodeKeyValue(record).modRevision, revision);
+      return `${revision}.${sub} ${type} ${key} ${decodeKeyValue(record).value}`;
+    }),
+  );
   assert.deepEqual(
     seen,
     wanted
