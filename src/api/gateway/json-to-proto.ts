@@ -1,6 +1,7 @@
 /**
  * Encodes a parsed JSON object as a protobuf message, by the proto3 JSON mapping. As in etcd,
  * unknown fields, unknown enum names and nulls are ignored, and a field may be named only once.
+ * But nothing is ignored that could be the condition of a write.
  */
 import { ByteWriter } from "#base";
 import { InvalidJson, REPEATED_NAME } from "./json-reader.ts";
@@ -18,6 +19,13 @@ const NUMBER = /^-?(?:0|[1-9]\d{0,19})(?:\.\d{1,20})?(?:[eE][+-]?\d{1,3})?$/;
 const STANDARD_BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 const URL_BASE64 = /^[\w-]*={0,2}$/;
 
+const COMPARE = "etcdserverpb.Compare";
+const WRITES = new Set(
+  ["TxnRequest", "RequestOp", "PutRequest", "DeleteRangeRequest"].map(
+    (name) => `etcdserverpb.${name}`,
+  ),
+);
+
 const writer = new ByteWriter(16 * 1024);
 
 /** Encodes `json` as a protobuf message. Throws InvalidJson if it does not match `type`. */
@@ -34,10 +42,13 @@ function writeMessage(type: MessageType, json: object): void {
     const field = type.byName.get(
       name.startsWith(REPEATED_NAME) ? name.slice(REPEATED_NAME.length) : name,
     );
-    if (field === undefined) continue;
+    const value: unknown = (json as Record<string, unknown>)[name];
+    if (field === undefined) {
+      if (mayBeCondition(type, value)) throw unknownField(type);
+      continue;
+    }
     if (seen.includes(field)) throw new InvalidJson(`duplicate field "${field.name}"`);
     seen.push(field);
-    const value: unknown = (json as Record<string, unknown>)[name];
     if (value === null) continue;
     if (field.isOneof) {
       if (oneof !== undefined) {
@@ -45,24 +56,51 @@ function writeMessage(type: MessageType, json: object): void {
       }
       oneof = field;
     }
-    if (!field.isRepeated) writeField(field, value);
-    else if (Array.isArray(value)) for (const element of value) writeField(field, element);
+    if (!field.isRepeated) writeField(type, field, value);
+    else if (Array.isArray(value)) for (const element of value) writeField(type, field, element);
     else throw invalid(field, "an array");
   }
 }
 
-function writeField(field: JsonField, value: unknown): void {
+/** Whether an unknown field is part of a comparison, or looks like comparisons or operations. */
+function mayBeCondition(type: MessageType, value: unknown): boolean {
+  if (type.name === COMPARE) return value !== null;
+  return WRITES.has(type.name) && [value].flat().some(isComparisonOrOperation);
+}
+
+function isComparisonOrOperation(value: unknown): boolean {
+  return (
+    isObject(value) &&
+    Object.entries(value).some(([name, inner]) =>
+      typeof inner === "string" ? /^key$/i.test(name) : /^request/i.test(name) && isObject(inner),
+    )
+  );
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+function unknownField(type: MessageType): InvalidJson {
+  const names = [...type.byTag.values()].map(({ name }) => name).join(", ");
+  return new InvalidJson(
+    `${type.name} has an unknown field that may be a condition: expected only ${names}`,
+  );
+}
+
+function writeField(type: MessageType, field: JsonField, value: unknown): void {
   if (field.kind === "enum" && typeof value === "string") {
-    const known = field.values.find(([name]) => name === value);
-    if (known !== undefined) writeField(field, known[1]);
+    const known = field.values.find(([name, number]) =>
+      [name, String(number)].includes(value.toUpperCase()),
+    );
+    if (known !== undefined) writeField(type, field, known[1]);
+    else if (type.name === COMPARE) throw invalid(field, oneOf(field));
     return;
   }
   writer.uint(field.tag);
   switch (field.kind) {
     case "message": {
-      if (typeof value !== "object" || value === null || Array.isArray(value)) {
-        throw invalid(field, "an object");
-      }
+      if (!isObject(value)) throw invalid(field, "an object");
       const mark = writer.beginMessage();
       writeMessage(field.message as MessageType, value);
       return writer.endMessage(mark);
@@ -82,8 +120,8 @@ function writeField(field: JsonField, value: unknown): void {
       const integer = integerOf(value);
       const [min, max] = RANGES[field.kind];
       if (integer !== undefined && integer >= min && integer <= max) return writer.big(integer);
-      const names = field.values.map(([name]) => name).join(", ");
-      throw invalid(field, names === "" ? `an integer from ${min} to ${max}` : `one of ${names}`);
+      const isEnum = field.kind === "enum";
+      throw invalid(field, isEnum ? oneOf(field) : `an integer from ${min} to ${max}`);
     }
   }
 }
@@ -107,6 +145,10 @@ function decodeBase64(given: string): Buffer | undefined {
   const rest = text.length % 4;
   if (rest === 1 || (rest !== 0 && text.endsWith("="))) return undefined;
   return Buffer.from(text, "base64");
+}
+
+function oneOf({ values }: JsonField): string {
+  return `one of ${values.map(([name]) => name).join(", ")}`;
 }
 
 function invalid(field: JsonField, expected: string): InvalidJson {

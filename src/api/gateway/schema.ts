@@ -22,6 +22,8 @@ export interface JsonField {
 }
 
 export interface MessageType {
+  /** The full name, such as `etcdserverpb.Compare`. */
+  readonly name: string;
   readonly byTag: Map<number, JsonField>;
   /** The message's fields, each under both its proto name and its lowerCamelCase name. */
   readonly byName: Map<string, JsonField>;
@@ -34,7 +36,7 @@ function messageType(typeName: string): MessageType {
   if (known !== undefined) return known;
   const rows = SCHEMA_TABLE.messages[typeName];
   assert(rows !== undefined, `${typeName} is not in the gateway's schema table`);
-  const type: MessageType = { byTag: new Map(), byName: new Map() };
+  const type: MessageType = { name: typeName, byTag: new Map(), byName: new Map() };
   linked.set(typeName, type);
   for (const field of rows.map(fieldOf)) {
     const camelCase = field.name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());

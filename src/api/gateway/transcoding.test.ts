@@ -175,3 +175,28 @@ test("json: a field named twice, in any spelling or depth → rejected; unknown 
   assert.deepEqual(convert(deleting(comments)), convert(deleting('"prev_kv":true')));
   assert.throws(() => convert("\ufeff{}"), /byte order mark/);
 });
+
+test("gateway: a misspelled condition → refused, while other unknown fields are ignored", () => {
+  const txn = (json: object) => encode("/etcdserverpb.KV/Txn", JSON.stringify(json));
+  const compare = { key: "aw==", target: "MOD", result: "LESS", mod_revision: 5 };
+  const success = [{ request_put: { key: "aw==" } }];
+  for (const json of [
+    { compares: [compare], success },
+    { Compare: [{ Key: "aw==" }], success },
+    { if: compare, success },
+    { compare: [compare], sucess: success },
+    { success: [{ request_txn: { compares: [compare], success } }] },
+    { success: [{ request_put: { key: "aw==", compare: [compare] } }] },
+    { success: [{ ...success[0], compare: [compare] }] },
+    { compare: [{ key: "aw==", target: "MOD", modrevision: 5 }], success },
+  ]) {
+    assert.throws(() => txn(json), /unknown field that may be a condition/, JSON.stringify(json));
+  }
+  assert.throws(() => txn({ compare: [{ ...compare, result: "LT" }] }), /one of EQUAL, GREATER/);
+  assert.throws(() => txn({ compare: [{ ...compare, target: "MODIFY" }] }), /one of VERSION/);
+
+  const wanted = txn({ compare: [compare], success });
+  const extras = { timeout: 5, tags: [{ name: "a" }], trace: { request_id: "1" }, compares: [] };
+  assert.deepEqual(txn({ compare: [{ ...compare, note: null }], success, ...extras }), wanted);
+  assert.deepEqual(txn({ compare: [{ ...compare, target: "mod", result: "2" }], success }), wanted);
+});
