@@ -4,18 +4,26 @@ import type { ClusterMember } from "../../support/harness/cluster.ts";
 import type * as m from "../../support/harness/messages.ts";
 import type { Part } from "../../support/harness/proto.ts";
 import type { Endpoint, WatchHandle, WatchHandlers } from "../../support/model/endpoint.ts";
-import type {
-  Compare,
-  HistoryEvent,
-  KvRequest,
-  Operation,
-  Outcome,
-  Pair,
-  Request,
-  Response,
-  Result,
-  WatchRequest,
+import {
+  type Compare,
+  type HistoryEvent,
+  type KvRequest,
+  numberOf,
+  type Operation,
+  OPERATORS,
+  type Outcome,
+  type Pair,
+  plainOf,
+  type Request,
+  type Response,
+  type Result,
+  SORT_ORDERS,
+  SORT_TARGETS,
+  TARGETS,
+  type Transaction,
+  type WatchRequest,
 } from "../../support/model/history.ts";
+import { blamesRequest } from "../../support/model/refusal-checks.ts";
 
 const HOUR_MS = 3_600_000;
 /** The result of a call to a member whose client has been closed. */
@@ -37,7 +45,7 @@ export class ProcessEndpoint implements Endpoint {
     const answer = await this.#ask(request, { deadlineMs: timeoutMs });
     if (answer.ok) return { kind: "ok", response: answer.value };
     const { code, message } = answer.refusal;
-    const kind = NEVER_DONE.test(message) ? "refused" : "unknown";
+    const kind = NEVER_DONE.test(message) || blamesRequest(message) ? "refused" : "unknown";
     return { kind, error: `${code} ${message}` };
   }
 
@@ -71,18 +79,10 @@ export class ProcessEndpoint implements Endpoint {
 
   async #kv(request: KvRequest, options: { deadlineMs: number }): Promise<Answer<Response>> {
     const { client } = this.#member;
-    const [first] = request.success;
-    if (request.compares.length > 0 || request.success.length !== 1 || first === undefined) {
-      const txn = {
-        compare: request.compares.map(compareOf),
-        success: request.success.map((operation) => opOf(operation, request.isSerializable)),
-        failure: request.failure.map((operation) => opOf(operation, request.isSerializable)),
-      };
-      const answer = await client.call(METHODS.txn, txn, options);
-      return told(answer, ({ succeeded, responses }) => ({
-        isSuccess: succeeded,
-        results: responses.map(resultOf),
-      }));
+    const first = plainOf(request);
+    if (first === undefined) {
+      const txn = txnOf(request, request.isSerializable);
+      return told(await client.call(METHODS.txn, txn, options), txnResult);
     }
     const op = opOf(first, request.isSerializable);
     if (op.put !== undefined) {
@@ -91,7 +91,7 @@ export class ProcessEndpoint implements Endpoint {
     }
     if (op.deleteRange !== undefined) {
       const answer = await client.call(METHODS.deleteRange, op.deleteRange, options);
-      return told(answer, ({ deleted }) => ({ results: [deleteResult(deleted)] }));
+      return told(answer, (deleted) => ({ results: [deleteResult(deleted)] }));
     }
     const answer = await client.call(METHODS.range, op.range ?? {}, options);
     return told(answer, (range) => ({ results: [rangeResult(range)] }));
@@ -205,47 +205,78 @@ function putResult({ prevKv }: m.PutResponse): Result {
   return { kind: "put", previous: prevKv === undefined ? undefined : pairOf(prevKv) };
 }
 
-function deleteResult(deleted: bigint): Result {
-  return { kind: "delete", deleted: Number(deleted) };
+function deleteResult({ deleted, prevKvs }: m.DeleteRangeResponse): Result {
+  return { kind: "delete", deleted: Number(deleted), previous: prevKvs.map(pairOf) };
 }
 
-function rangeResult({ kvs, count }: m.RangeResponse): Result {
-  return { kind: "range", pairs: kvs.map(pairOf), count: Number(count) };
+function rangeResult({ kvs, count, more }: m.RangeResponse): Result {
+  return { kind: "range", pairs: kvs.map(pairOf), count: Number(count), hasMore: more };
 }
 
-function resultOf({ put, deleteRange, range }: m.ResponseOp): Result {
+function txnResult({ succeeded, responses }: m.TxnResponse) {
+  return { isSuccess: succeeded, results: responses.map(resultOf) };
+}
+
+function resultOf({ put, deleteRange, range, txn }: m.ResponseOp): Result {
   if (put !== undefined) return putResult(put);
-  if (deleteRange !== undefined) return deleteResult(deleteRange.deleted);
+  if (deleteRange !== undefined) return deleteResult(deleteRange);
   if (range !== undefined) return rangeResult(range);
-  throw new Error("transactions do not nest here");
+  if (txn !== undefined) return { kind: "txn", ...txnResult(txn) };
+  throw new Error("a transaction's response has an empty result");
 }
 
-const TARGETS = { version: 0, createRevision: 1, modRevision: 2, value: 3 };
+function txnOf(txn: Transaction, serializable: boolean): Part<m.TxnRequest> {
+  return {
+    compare: txn.compares.map(compareOf),
+    success: txn.success.map((operation) => opOf(operation, serializable)),
+    failure: txn.failure.map((operation) => opOf(operation, serializable)),
+  };
+}
 
 function compareOf(compare: Compare): Part<m.Compare> {
-  const common = { result: 0, target: TARGETS[compare.target], key: latin1(compare.key) };
-  if (compare.target === "value") return { ...common, value: latin1(compare.value) };
-  return { ...common, [compare.target]: BigInt(compare.value) };
+  const { key, rangeEnd = "", operator, target, operand = target, value } = compare;
+  return {
+    key: latin1(key),
+    rangeEnd: latin1(rangeEnd),
+    result: numberOf(OPERATORS, operator),
+    target: numberOf(TARGETS, target),
+    [operand]: operand === "value" ? latin1(String(value)) : BigInt(value),
+  };
 }
 
-function opOf(
-  operation: Operation,
-  serializable: boolean,
-): {
-  readonly put?: Part<m.PutRequest>;
-  readonly deleteRange?: Part<m.DeleteRangeRequest>;
-  readonly range?: Part<m.RangeRequest>;
-} {
+function opOf(operation: Operation, serializable: boolean): Part<m.RequestOp> {
+  if (operation.kind === "txn") return { txn: txnOf(operation, serializable) };
   const key = latin1(operation.key);
   if (operation.kind === "put") {
-    const { lease, wantsPrevious } = operation;
-    const value = latin1(operation.value);
-    return { put: { key, value, lease: BigInt(lease), prevKv: wantsPrevious === true } };
+    const put = {
+      key,
+      value: latin1(operation.value),
+      lease: BigInt(operation.lease),
+      prevKv: operation.wantsPrevious,
+      ignoreValue: operation.keepsValue,
+      ignoreLease: operation.keepsLease,
+    };
+    return { put };
   }
   const rangeEnd = latin1(operation.rangeEnd);
-  if (operation.kind === "delete") return { deleteRange: { key, rangeEnd } };
-  const { revision, limit } = operation;
-  return {
-    range: { key, rangeEnd, revision: BigInt(revision), limit: BigInt(limit), serializable },
+  if (operation.kind === "delete") {
+    return { deleteRange: { key, rangeEnd, prevKv: operation.wantsPrevious } };
+  }
+  const { modRevisions = [0, 0], createRevisions = [0, 0] } = operation;
+  const range = {
+    key,
+    rangeEnd,
+    revision: BigInt(operation.revision),
+    limit: BigInt(operation.limit),
+    sortOrder: numberOf(SORT_ORDERS, operation.sortOrder),
+    sortTarget: numberOf(SORT_TARGETS, operation.sortTarget),
+    serializable: serializable || operation.isSerializable,
+    keysOnly: operation.isKeysOnly,
+    countOnly: operation.isCountOnly,
+    minModRevision: BigInt(modRevisions[0]),
+    maxModRevision: BigInt(modRevisions[1]),
+    minCreateRevision: BigInt(createRevisions[0]),
+    maxCreateRevision: BigInt(createRevisions[1]),
   };
+  return { range };
 }

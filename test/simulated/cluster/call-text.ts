@@ -5,20 +5,15 @@ import type {
   Outcome,
   Request,
   Result,
+  Transaction,
   WatchRequest,
   WatchResponse,
 } from "../../support/model/history.ts";
 
 export function briefly(request: Request): string {
   switch (request.kind) {
-    case "kv": {
-      const success = request.success.map(operationText).join(", ");
-      const reads = request.isSerializable ? "serializable " : "";
-      if (request.compares.length === 0) return `${reads}${success}`;
-      const compares = request.compares.map(compareText).join(" and ");
-      const failure = request.failure.map(operationText).join(", ");
-      return `${reads}if ${compares} then ${success} else ${failure}`;
-    }
+    case "kv":
+      return `${request.isSerializable ? "serializable " : ""}${transactionText(request)}`;
     case "grant":
       return `grant lease ${request.lease} for ${request.ttlSeconds} s`;
     case "revoke":
@@ -54,7 +49,14 @@ export function responseText(response: Omit<WatchResponse, "at" | "atMs">): stri
   return texts.join(" ");
 }
 
+function transactionText({ compares, success, failure }: Transaction): string {
+  const [then, otherwise] = [success, failure].map((list) => list.map(operationText).join(", "));
+  if (compares.length === 0) return `${then}`;
+  return `if ${compares.map(compareText).join(" and ")} then ${then} else ${otherwise}`;
+}
+
 function operationText(operation: Operation): string {
+  if (operation.kind === "txn") return `(${transactionText(operation)})`;
   const { kind, key } = operation;
   if (kind === "put") {
     return `put ${key}=${operation.value}${operation.lease === "0" ? "" : ` lease ${operation.lease}`}`;
@@ -65,12 +67,13 @@ function operationText(operation: Operation): string {
   return `range ${keys}${revision}${operation.limit === 0 ? "" : ` limit ${operation.limit}`}`;
 }
 
-function compareText({ target, key, value }: Compare): string {
-  return `${target} of ${key} is ${value}`;
+function compareText({ target, key, operator = "equal", value }: Compare): string {
+  return `${target} of ${key} is ${operator === "equal" ? "" : `${operator} `}${value}`;
 }
 
 function resultText(result: Result): string {
   if (result.kind === "put") return "";
+  if (result.kind === "txn") return `(${result.results.map(resultText).join(" ")})`;
   if (result.kind === "delete") return `deleted ${result.deleted}`;
   const pairs = result.pairs.map(({ key, value, modRevision }) => `${key}=${value}@${modRevision}`);
   return `{${pairs.join(" ")}}`;

@@ -13,7 +13,7 @@ import {
   readRaftRequestHeader,
 } from "#wire";
 import type { HistoryEvent } from "../../support/model/history.ts";
-import { deletedPair } from "../../support/model/replay.ts";
+import { deletedPair } from "../../support/model/specification.ts";
 import { pairOf } from "./model-messages.ts";
 
 /** A row of the store's `key` table, which holds the MVCC revisions. */

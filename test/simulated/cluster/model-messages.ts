@@ -2,12 +2,7 @@
 import type { ApplyResponse } from "#apply";
 import { errors, PREFIX_QUOTA_EXCEEDED } from "#errors";
 import {
-  CompareResult,
-  CompareTarget,
   decodeKeyValue,
-  emptyDeleteRangeRequest,
-  emptyPutRequest,
-  emptyRangeRequest,
   type EncodedKeyValue,
   type Compare as WireCompare,
   type RangeRequest,
@@ -18,17 +13,25 @@ import {
   type WatchCreateRequest,
   type WatchResponse,
 } from "#wire";
-import type {
-  Compare,
-  HistoryEvent,
-  KvRequest,
-  Operation,
-  Outcome,
-  Pair,
-  Response,
-  Result,
-  WatchRequest,
+import {
+  type Compare,
+  type HistoryEvent,
+  type KvRequest,
+  numberOf,
+  type Operation,
+  OPERATORS,
+  type Outcome,
+  type Pair,
+  type Range,
+  type Response,
+  type Result,
+  SORT_ORDERS,
+  SORT_TARGETS,
+  TARGETS,
+  type Transaction,
+  type WatchRequest,
 } from "../../support/model/history.ts";
+import { blamesRequest } from "../../support/model/refusal-checks.ts";
 
 /** Errors that guarantee that the request was not applied and never will be. */
 const NEVER_DONE = new Set(
@@ -45,7 +48,8 @@ const NEVER_DONE = new Set(
 
 export function outcomeOf(error: unknown): Outcome {
   const text = error instanceof Error ? error.message : String(error);
-  const isRefused = NEVER_DONE.has(text) || text.startsWith(PREFIX_QUOTA_EXCEEDED);
+  const isRefused =
+    NEVER_DONE.has(text) || text.startsWith(PREFIX_QUOTA_EXCEEDED) || blamesRequest(text);
   return { kind: isRefused ? "refused" : "unknown", error: text };
 }
 
@@ -75,28 +79,40 @@ export function txnAnswer({ revision, succeeded, responses }: TxnResponse): Resp
   return { revision, isSuccess: succeeded, results: responses.map(resultOf), ttlSeconds: 0 };
 }
 
-export function rangeAnswer(range: {
-  revision: number;
-  kvs: readonly EncodedKeyValue[];
-  count: number;
-}): Response {
-  const pairs = range.kvs.map((kv) => pairOf(kv));
-  return { ...plain(range.revision), results: [{ kind: "range", pairs, count: range.count }] };
+export function rangeAnswer(range: RangeAnswer): Response {
+  return { ...plain(range.revision), results: [rangeResult(range)] };
+}
+
+interface RangeAnswer {
+  readonly revision: number;
+  readonly kvs: readonly EncodedKeyValue[];
+  readonly count: number;
+  readonly more: boolean;
+}
+
+function rangeResult({ kvs, count, more }: RangeAnswer): Result {
+  return { kind: "range", pairs: kvs.map((kv) => pairOf(kv)), count, hasMore: more };
 }
 
 function resultOf(response: ResponseOp): Result {
-  if (response.kind === "put") {
-    const { prevKv } = response.put;
-    return { kind: "put", previous: prevKv === undefined ? undefined : pairOf(prevKv) };
+  switch (response.kind) {
+    case "put": {
+      const { prevKv } = response.put;
+      return { kind: "put", previous: prevKv === undefined ? undefined : pairOf(prevKv) };
+    }
+    case "deleteRange": {
+      const { deleted, prevKvs } = response.deleteRange;
+      return { kind: "delete", deleted, previous: prevKvs.map((kv) => pairOf(kv)) };
+    }
+    case "range":
+      return rangeResult(response.range);
+    case "txn": {
+      const { isSuccess, results } = txnAnswer(response.txn);
+      return { kind: "txn", isSuccess, results };
+    }
+    default:
+      throw new Error("a transaction's response has an empty result");
   }
-  if (response.kind === "deleteRange") {
-    return { kind: "delete", deleted: response.deleteRange.deleted };
-  }
-  if (response.kind === "range") {
-    const pairs = response.range.kvs.map((kv) => pairOf(kv));
-    return { kind: "range", pairs, count: response.range.count };
-  }
-  throw new Error("transactions do not nest here");
 }
 
 export function pairOf(record: EncodedKeyValue): Pair {
@@ -119,48 +135,63 @@ export function eventsOf({ events }: WatchResponse): HistoryEvent[] {
   }));
 }
 
-export function txnOf({ compares, success, failure, isSerializable }: KvRequest): TxnRequest {
+export function txnOf(request: KvRequest): TxnRequest {
+  return nestedOf(request, request.isSerializable);
+}
+
+function nestedOf({ compares, success, failure }: Transaction, serializable: boolean): TxnRequest {
   return {
     compare: compares.map(compareOf),
-    success: success.map((operation) => opOf(operation, isSerializable)),
-    failure: failure.map((operation) => opOf(operation, isSerializable)),
+    success: success.map((operation) => opOf(operation, serializable)),
+    failure: failure.map((operation) => opOf(operation, serializable)),
   };
 }
 
-const TARGETS = {
-  version: CompareTarget.VERSION,
-  createRevision: CompareTarget.CREATE,
-  modRevision: CompareTarget.MOD,
-};
-
 function compareOf(compare: Compare): WireCompare {
-  const common = { result: CompareResult.EQUAL, key: compare.key, rangeEnd: "" };
-  if (compare.target === "value") {
-    const operand = { kind: "value", value: Buffer.from(compare.value) } as const;
-    return { ...common, target: CompareTarget.VALUE, operand };
-  }
-  const operand = { kind: compare.target, value: compare.value };
-  return { ...common, target: TARGETS[compare.target], operand };
+  const { key, rangeEnd = "", operator, target, operand: kind = target, value } = compare;
+  let operand = { kind, value } as WireCompare["operand"];
+  if (kind === "value") operand = { kind, value: Buffer.from(String(value)) };
+  if (kind === "lease") operand = { kind, value: BigInt(value) };
+  const result = numberOf(OPERATORS, operator);
+  return { key, rangeEnd, result, target: numberOf(TARGETS, target), operand };
 }
 
-export function rangeOf(
-  operation: Extract<Operation, { kind: "range" }>,
-  serializable: boolean,
-): RangeRequest {
-  const { key, rangeEnd, revision, limit } = operation;
-  return { ...emptyRangeRequest(), key, rangeEnd, revision, limit, serializable };
+export function rangeOf(range: Range, serializable: boolean): RangeRequest {
+  const { key, rangeEnd, revision, limit, modRevisions = [0, 0], createRevisions = [0, 0] } = range;
+  return {
+    key,
+    rangeEnd,
+    revision,
+    limit,
+    sortOrder: numberOf(SORT_ORDERS, range.sortOrder),
+    sortTarget: numberOf(SORT_TARGETS, range.sortTarget),
+    serializable: serializable || range.isSerializable === true,
+    keysOnly: range.isKeysOnly === true,
+    countOnly: range.isCountOnly === true,
+    minModRevision: modRevisions[0],
+    maxModRevision: modRevisions[1],
+    minCreateRevision: createRevisions[0],
+    maxCreateRevision: createRevisions[1],
+  };
 }
 
 export function opOf(operation: Operation, serializable: boolean): RequestOp {
+  if (operation.kind === "txn") return { kind: "txn", txn: nestedOf(operation, serializable) };
   if (operation.kind === "range") return { kind: "range", range: rangeOf(operation, serializable) };
+  const { key } = operation;
+  const prevKv = operation.wantsPrevious === true;
   if (operation.kind === "delete") {
-    const { key, rangeEnd } = operation;
-    return { kind: "deleteRange", deleteRange: { ...emptyDeleteRangeRequest(), key, rangeEnd } };
+    return { kind: "deleteRange", deleteRange: { key, rangeEnd: operation.rangeEnd, prevKv } };
   }
-  const { key, lease, wantsPrevious } = operation;
-  const value = Buffer.from(operation.value);
-  const prevKv = wantsPrevious === true;
-  return { kind: "put", put: { ...emptyPutRequest(), key, value, lease: BigInt(lease), prevKv } };
+  const put = {
+    key,
+    value: Buffer.from(operation.value),
+    lease: BigInt(operation.lease),
+    prevKv,
+    ignoreValue: operation.keepsValue === true,
+    ignoreLease: operation.keepsLease === true,
+  };
+  return { kind: "put", put };
 }
 
 export function createOf(request: WatchRequest): WatchCreateRequest {

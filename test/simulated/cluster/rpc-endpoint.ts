@@ -18,12 +18,13 @@ import {
   marshal,
 } from "#wire";
 import type { Endpoint, WatchHandle, WatchHandlers } from "../../support/model/endpoint.ts";
-import type {
-  KvRequest,
-  Outcome,
-  Request,
-  Response,
-  WatchRequest,
+import {
+  type KvRequest,
+  type Outcome,
+  plainOf,
+  type Request,
+  type Response,
+  type WatchRequest,
 } from "../../support/model/history.ts";
 import { briefly, outcomeText } from "./call-text.ts";
 import type { SimulatedCluster } from "./harness.ts";
@@ -123,7 +124,7 @@ function exchangeOf(request: Exclude<Request, { kind: "alarm" | "defragment" }>)
 
 function kvExchangeOf(request: KvRequest): Exchange {
   const txn = txnOf(request);
-  const op = txn.compare.length === 0 && txn.success.length === 1 ? txn.success[0] : undefined;
+  const op = plainOf(request) === undefined ? undefined : txn.success[0];
   switch (op?.kind) {
     case "range":
       return [

@@ -90,7 +90,7 @@ export function makePlan(options: PlanOptions): Plan {
   const timeoutMs = Math.min(plan.traffic.timeoutMs, prng.pick([1_000, 1_000, 10_000]));
   return {
     ...plan,
-    traffic: { ...plan.traffic, timeoutMs, usesRpc: true },
+    traffic: { ...plan.traffic, timeoutMs, usesRpc: true, changes: { schemaClients: 2 } },
     faults: [...plan.faults, ...planOutages(prng, plan)].sort((a, b) => a.atMs - b.atMs),
   };
 }

@@ -10,6 +10,7 @@ import { MEMBER } from "./member.ts";
 import type { Mutant } from "./mutant.ts";
 import { PROPOSALS } from "./proposals.ts";
 import { READS } from "./reads.ts";
+import { RESULTS } from "./results.ts";
 import { STORE } from "./store.ts";
 import { WATCH } from "./watch.ts";
 
@@ -17,6 +18,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...AUTH,
   ...CONSENSUS,
   ...READS,
+  ...RESULTS,
   ...MEMBER,
   ...PROPOSALS,
   ...TIMELINES,

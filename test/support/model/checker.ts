@@ -10,6 +10,7 @@ import { compactionProblems, compactedRevision } from "./compaction-checks.ts";
 import type { Problem, RunRecord } from "./history.ts";
 import { leaseProblems } from "./lease-checks.ts";
 import { explain } from "./linearizable.ts";
+import { refusalProblems } from "./refusal-checks.ts";
 import { type StoreContent, storeProblems } from "./store-checks.ts";
 import { watchProblems } from "./watch-checks.ts";
 
@@ -25,12 +26,14 @@ export interface Ending {
 
 /** Returns the run's problems. The first is the one closest to the root cause. */
 export function checkRun(record: RunRecord, ending: Ending): Problem[] {
-  const { problems, replay, causes, events } = explain(record);
+  const explained = explain(record);
+  const { problems, replay, causes, events } = explained;
   // The other checks need a consistent history to compare against.
   if (problems.length > 0) return [...problems];
   const compacted = Math.max(ending.compactedRevision, compactedRevision(record.calls));
   return [
     ...storeProblems(ending.stores, replay),
+    ...refusalProblems(record.calls, explained),
     ...compactionProblems(record.calls, ending.compactedRevision),
     ...watchProblems(record.watches, {
       events,

@@ -1,6 +1,7 @@
 /** Compaction checks: compacted revisions are never served, and no others are refused. */
-import type { Call, Problem } from "./history.ts";
+import { type Call, type KvRequest, type Outcome, performed, type Problem } from "./history.ts";
 import { name } from "./linearizable.ts";
+import { leavesOf } from "./specification.ts";
 
 /** The highest revision that anyone asked to compact, acknowledged or not. */
 export function compactedRevision(calls: readonly Call[]): number {
@@ -18,9 +19,9 @@ export function compactionProblems(calls: readonly Call[], byOthers: number): Pr
   const problems: Problem[] = [];
   const complain = (text: string): void => void problems.push({ check: "compaction", text });
   for (const call of calls) {
-    const revision = oldestRead(call);
-    if (revision === undefined) continue;
-    if (call.outcome.kind === "ok" && !isSerializable(call)) {
+    if (call.request.kind !== "kv") continue;
+    const revision = oldestRead(call.request, call.outcome);
+    if (call.outcome.kind === "ok" && !call.request.isSerializable && Number.isFinite(revision)) {
       const done = highest(compactions, (one) => {
         return one.outcome.kind === "ok" && one.returnedAt < call.calledAt;
       });
@@ -37,17 +38,15 @@ export function compactionProblems(calls: readonly Call[], byOthers: number): Pr
   return problems.slice(0, 10);
 }
 
-/** The oldest revision that a call reads; undefined if it reads only the current one. */
-function oldestRead({ request }: Call): number | undefined {
-  if (request.kind !== "kv") return undefined;
-  const revisions = request.success.flatMap((operation) =>
-    operation.kind === "range" && operation.revision > 0 ? [operation.revision] : [],
+/** The oldest revision that a call read, or may have tried to read. Infinity if there is none. */
+function oldestRead(request: KvRequest, outcome: Outcome): number {
+  const operations =
+    outcome.kind === "ok"
+      ? performed(request, outcome.response).map(([operation]) => operation)
+      : leavesOf([...request.success, ...request.failure]);
+  return Math.min(
+    ...operations.flatMap((one) => (one.kind === "range" && one.revision > 0 ? one.revision : [])),
   );
-  return revisions.length === 0 ? undefined : Math.min(...revisions);
-}
-
-function isSerializable({ request }: Call): boolean {
-  return request.kind === "kv" && request.isSerializable;
 }
 
 function highest(compactions: readonly Call[], counts: (call: Call) => boolean): number {

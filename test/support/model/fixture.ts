@@ -12,7 +12,8 @@ import type {
   WatchRequest,
 } from "./history.ts";
 import { kv, range, Recorder } from "./history.ts";
-import { deletedPair, Replay } from "./replay.ts";
+import { Replay } from "./replay.ts";
+import { deletedPair } from "./specification.ts";
 import type { StoreContent } from "./store-checks.ts";
 import { checkRun } from "./checker.ts";
 

@@ -17,39 +17,97 @@ export interface Pair {
   readonly lease: string;
 }
 
-export type Operation =
-  | {
-      readonly kind: "put";
-      readonly key: string;
-      readonly value: string;
-      readonly lease: string;
-      readonly wantsPrevious?: boolean;
-    }
-  | { readonly kind: "delete"; readonly key: string; readonly rangeEnd: string }
-  | {
-      readonly kind: "range";
-      readonly key: string;
-      readonly rangeEnd: string;
-      /** The revision to read; 0 for the newest. */
-      readonly revision: number;
-      readonly limit: number;
-    };
+/**
+ * The API's enums, in the order of their numbers. Where a request has a number in place of a name,
+ * it sends that number, which the schema does not have.
+ */
+export const OPERATORS: Enum<"equal" | "greater" | "less" | "notEqual">[] = [
+  "equal",
+  "greater",
+  "less",
+  "notEqual",
+];
+export const TARGETS: Enum<Exclude<keyof Pair, "key">>[] = [
+  "version",
+  "createRevision",
+  "modRevision",
+  "value",
+  "lease",
+];
+export const SORT_ORDERS: Enum<"none" | "ascend" | "descend">[] = ["none", "ascend", "descend"];
+export const SORT_TARGETS: Enum<Exclude<keyof Pair, "lease">>[] = [
+  "key",
+  "version",
+  "createRevision",
+  "modRevision",
+  "value",
+];
+type Enum<Name> = Name | number;
 
-export type Compare =
-  | { readonly target: "modRevision"; readonly key: string; readonly value: number }
-  | { readonly target: "createRevision"; readonly key: string; readonly value: number }
-  | { readonly target: "version"; readonly key: string; readonly value: number }
-  | { readonly target: "value"; readonly key: string; readonly value: string };
+/** The number that is sent for an enum's value. */
+export function numberOf<Name>(names: Enum<Name>[], value: Enum<Name> = 0): number {
+  return typeof value === "number" ? value : names.indexOf(value);
+}
+
+export interface Put {
+  readonly kind: "put";
+  readonly key: string;
+  readonly value: string;
+  readonly lease: string;
+  readonly wantsPrevious?: boolean;
+  readonly keepsValue?: boolean;
+  readonly keepsLease?: boolean;
+}
+
+export interface Delete {
+  readonly kind: "delete";
+  readonly key: string;
+  readonly rangeEnd: string;
+  readonly wantsPrevious?: boolean;
+}
+
+export interface Range {
+  readonly kind: "range";
+  readonly key: string;
+  readonly rangeEnd: string;
+  /** The revision to read; 0 for the newest. */
+  readonly revision: number;
+  readonly limit: number;
+  readonly sortOrder?: (typeof SORT_ORDERS)[number];
+  readonly sortTarget?: (typeof SORT_TARGETS)[number];
+  readonly isSerializable?: boolean;
+  readonly isKeysOnly?: boolean;
+  readonly isCountOnly?: boolean;
+  readonly modRevisions?: readonly [min: number, max: number];
+  readonly createRevisions?: readonly [min: number, max: number];
+}
+
+export interface Transaction {
+  readonly compares: readonly Compare[];
+  readonly success: readonly Operation[];
+  readonly failure: readonly Operation[];
+}
+
+export type Operation = Put | Delete | Range | ({ readonly kind: "txn" } & Transaction);
+
+export interface Compare {
+  readonly key: string;
+  readonly rangeEnd?: string;
+  readonly target: (typeof TARGETS)[number];
+  readonly operator?: (typeof OPERATORS)[number];
+  /** The field in which `value` is sent, if that is not the target's. */
+  readonly operand?: (typeof TARGETS)[number];
+  /** A string for a value or a lease ID. */
+  readonly value: number | string;
+}
 
 export type Request =
-  | {
+  | (Transaction & {
       /** Sent as a plain Put, DeleteRange or Range if it is one operation, else as a Txn. */
       readonly kind: "kv";
-      readonly compares: readonly Compare[];
-      readonly success: readonly Operation[];
-      readonly failure: readonly Operation[];
+      /** The response may be stale. All its ranges are sent as serializable. */
       readonly isSerializable: boolean;
-    }
+    })
   | { readonly kind: "grant"; readonly lease: string; readonly ttlSeconds: number }
   | { readonly kind: "revoke"; readonly lease: string }
   | { readonly kind: "keepAlive"; readonly lease: string }
@@ -64,14 +122,43 @@ export function kv(success: readonly Operation[]): Extract<Request, { kind: "kv"
   return { kind: "kv", compares: [], success, failure: [], isSerializable: false };
 }
 
+/** The request's operation, if it is sent as a plain Put, DeleteRange or Range. */
+export function plainOf({
+  compares,
+  success,
+  failure,
+}: KvRequest): Put | Delete | Range | undefined {
+  const [first] = success;
+  const isPlain = compares.length === 0 && success.length === 1 && failure.length === 0;
+  return isPlain && first?.kind !== "txn" ? first : undefined;
+}
+
 export function range(key: string, rangeEnd = "", revision = 0, limit = 0): Operation {
   return { kind: "range", key, rangeEnd, revision, limit };
 }
 
 export type Result =
   | { readonly kind: "put"; readonly previous: Pair | undefined }
-  | { readonly kind: "delete"; readonly deleted: number }
-  | { readonly kind: "range"; readonly pairs: readonly Pair[]; readonly count: number };
+  | { readonly kind: "delete"; readonly deleted: number; readonly previous?: readonly Pair[] }
+  | {
+      readonly kind: "range";
+      readonly pairs: readonly Pair[];
+      readonly count: number;
+      readonly hasMore?: boolean;
+    }
+  | { readonly kind: "txn"; readonly isSuccess: boolean; readonly results: readonly Result[] };
+
+/** The operations that ran according to a response, in order, each with its result. */
+export function performed(
+  { success, failure }: Transaction,
+  { isSuccess, results }: Pick<Response, "isSuccess" | "results">,
+): [Put | Delete | Range, Result | undefined][] {
+  return (isSuccess ? success : failure).flatMap((operation, at) => {
+    const result = results[at];
+    if (operation.kind !== "txn") return [[operation, result]];
+    return result?.kind === "txn" ? performed(operation, result) : [];
+  });
+}
 
 export interface Response {
   /** The header's revision. */

@@ -2,7 +2,13 @@
  * Lease checks: a lease never expires early, and always expires eventually. All times are those of
  * one observer, who sees an expiry at or after the moment that it happens.
  */
-import type { Call, HistoryEvent, Problem, RunRecord } from "./history.ts";
+import {
+  type Call,
+  type HistoryEvent,
+  performed,
+  type Problem,
+  type RunRecord,
+} from "./history.ts";
 import { type Cause, name } from "./linearizable.ts";
 
 export interface LeaseTruth {
@@ -111,8 +117,8 @@ function useProblems(calls: readonly Call[], causes: ReadonlyMap<number, Cause>)
   const problems: Problem[] = [];
   for (const { request, outcome } of calls) {
     if (request.kind !== "kv" || outcome.kind !== "ok") continue;
-    const { isSuccess, revision } = outcome.response;
-    for (const operation of isSuccess ? request.success : request.failure) {
+    const { revision } = outcome.response;
+    for (const [operation] of performed(request, outcome.response)) {
       if (operation.kind !== "put" || operation.lease === "0") continue;
       const ended = endedAt.get(operation.lease) ?? Number.POSITIVE_INFINITY;
       const isOnce = (grants.get(operation.lease) ?? 0) <= 1;

@@ -10,8 +10,15 @@
  * that state, and its revision must be neither older than one known when the call began nor caused
  * by a later call. Given the order, that is linearizability.
  */
-import type { Call, HistoryEvent, Problem, RunRecord } from "./history.ts";
-import { answersDiffer, deletedPair, Replay, sameEvents } from "./replay.ts";
+import {
+  type Call,
+  type HistoryEvent,
+  performed,
+  type Problem,
+  type RunRecord,
+} from "./history.ts";
+import { answersDiffer, Replay, sameEvents } from "./replay.ts";
+import { deletedPair, leavesOf } from "./specification.ts";
 
 const PROBLEMS_MAX = 10;
 /** Choices to try before a history is reported as undecided. */
@@ -56,11 +63,8 @@ export function explain(record: RunRecord): Explained {
 
 export function changedSomething(call: Call): boolean {
   if (call.request.kind !== "kv" || call.outcome.kind !== "ok") return false;
-  const { isSuccess, results } = call.outcome.response;
-  const operations = isSuccess ? call.request.success : call.request.failure;
-  return results.some(
-    (result, at) =>
-      operations[at]?.kind === "put" || (result.kind === "delete" && result.deleted > 0),
+  return performed(call.request, call.outcome.response).some(
+    ([{ kind }, result]) => kind === "put" || (result?.kind === "delete" && result.deleted > 0),
   );
 }
 
@@ -142,7 +146,7 @@ class Explainer {
         this.#openRevokes.push(call);
       if (request.kind !== "kv" || call.outcome.kind !== "unknown") continue;
       const keys = new Set<string>();
-      for (const operation of [...request.success, ...request.failure]) {
+      for (const operation of leavesOf([...request.success, ...request.failure])) {
         if (operation.kind === "range") continue;
         keys.add(operation.kind === "delete" && operation.rangeEnd !== "" ? "" : operation.key);
       }

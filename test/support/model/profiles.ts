@@ -25,6 +25,8 @@ export interface Profile {
   /** Appended to every value. */
   readonly valuePadding?: string;
   readonly weights: Weights;
+  /** Clients that send requests from the whole schema, including invalid ones. */
+  readonly schemaClients?: number;
   /** Clients that grant a lease, attach keys, renew it, and revoke it or let it expire. */
   readonly leaseClients: number;
   /** Clients that keep a list of objects by watching, and change them by compare-and-put. */

@@ -1,33 +1,14 @@
 /**
- * A reference model of the MVCC store: every key's versions, in revision order. It can answer any
- * request as of any revision, and the clients' responses are checked against it.
+ * Every key's versions, in revision order. With the specification, it can answer any request as of
+ * any revision, and the clients' responses are checked against that.
  */
-import type {
-  Compare,
-  HistoryEvent,
-  KvRequest,
-  Operation,
-  Pair,
-  Response,
-  Result,
-} from "./history.ts";
+import type { HistoryEvent, KvRequest, Pair, Response, Result } from "./history.ts";
+import { type Effect, effectOf, isInRange, type Read } from "./specification.ts";
 
 /** A key's state at one revision. `pair` is undefined if that revision deleted the key. */
 interface Version {
   readonly revision: number;
   readonly pair: Pair | undefined;
-}
-
-export interface Effect {
-  readonly events: readonly HistoryEvent[];
-  readonly isSuccess: boolean;
-  readonly results: readonly Result[];
-}
-
-/** Whether `key` is in [lo, rangeEnd), with etcd's conventions for the range end. */
-export function isInRange(key: string, lo: string, rangeEnd: string): boolean {
-  if (rangeEnd === "") return key === lo;
-  return key >= lo && (rangeEnd === "\0" || key < rangeEnd);
 }
 
 export class Replay {
@@ -114,90 +95,17 @@ export class Replay {
 
   /** The events and results of the request on the state at `revision`. Changes nothing. */
   execute(request: KvRequest, revision = this.#revision): Effect {
-    const isSuccess = request.compares.every((compare) => this.#holds(compare, revision));
-    const operations = isSuccess ? request.success : request.failure;
-    const own = new Map<string, Pair | undefined>();
-    const events: HistoryEvent[] = [];
-    const results = operations.map((operation) =>
-      this.#perform(operation, { base: revision, own, events }),
-    );
-    return { events, isSuccess, results };
+    const read: Read = (key, rangeEnd, at) => this.range(key, rangeEnd, at);
+    return effectOf(request, read, revision);
   }
-
-  #holds(compare: Compare, revision: number): boolean {
-    const pair = this.get(compare.key, revision);
-    switch (compare.target) {
-      case "modRevision":
-        return (pair?.modRevision ?? 0) === compare.value;
-      case "createRevision":
-        return (pair?.createRevision ?? 0) === compare.value;
-      case "version":
-        return (pair?.version ?? 0) === compare.value;
-      default:
-        // A value comparison on a missing key always fails.
-        return pair?.value === compare.value;
-    }
-  }
-
-  #perform(operation: Operation, run: Run): Result {
-    const { base, own, events } = run;
-    const now = (key: string): Pair | undefined =>
-      own.has(key) ? own.get(key) : this.get(key, base);
-    if (operation.kind === "put") {
-      const { key, value, lease } = operation;
-      const before = now(key);
-      const modRevision = base + 1;
-      const pair: Pair = {
-        key,
-        value,
-        lease,
-        modRevision,
-        createRevision: before?.createRevision ?? modRevision,
-        version: (before?.version ?? 0) + 1,
-      };
-      own.set(key, pair);
-      events.push({ type: "put", pair });
-      return { kind: "put", previous: operation.wantsPrevious === true ? before : undefined };
-    }
-    const { key, rangeEnd } = operation;
-    if (operation.kind === "delete") {
-      const keys = this.#current(key, rangeEnd, run).map((pair) => pair.key);
-      for (const each of keys) {
-        own.set(each, undefined);
-        events.push({ type: "delete", pair: deletedPair(each, base + 1) });
-      }
-      return { kind: "delete", deleted: keys.length };
-    }
-    const isOld = operation.revision > 0 && operation.revision <= base;
-    const pairs = isOld
-      ? this.range(key, rangeEnd, operation.revision)
-      : this.#current(key, rangeEnd, run);
-    const taken = operation.limit > 0 ? pairs.slice(0, operation.limit) : pairs;
-    return { kind: "range", pairs: taken, count: pairs.length };
-  }
-
-  #current(key: string, rangeEnd: string, { base, own }: Run): Pair[] {
-    const pairs = this.range(key, rangeEnd, base).filter((pair) => !own.has(pair.key));
-    for (const pair of own.values()) {
-      if (pair !== undefined && isInRange(pair.key, key, rangeEnd)) pairs.push(pair);
-    }
-    return pairs.sort((a, b) => (a.key < b.key ? -1 : 1));
-  }
-}
-
-interface Run {
-  readonly base: number;
-  /** What the request itself has written so far. */
-  readonly own: Map<string, Pair | undefined>;
-  readonly events: HistoryEvent[];
-}
-
-export function deletedPair(key: string, modRevision: number): Pair {
-  return { key, value: "", createRevision: 0, modRevision, version: 0, lease: "0" };
 }
 
 /** Describes how the two responses differ; undefined if they are equal. */
-export function answersDiffer(told: Response, due: Effect): string | undefined {
+export function answersDiffer(
+  told: Pick<Response, "isSuccess" | "results">,
+  due: Omit<Effect, "events">,
+): string | undefined {
+  if (due.error !== undefined) return `it was answered, due was the error "${due.error}"`;
   if (told.isSuccess !== due.isSuccess) {
     return `its compares ${told.isSuccess ? "held" : "failed"}, but ought not to have`;
   }
@@ -206,14 +114,25 @@ export function answersDiffer(told: Response, due: Effect): string | undefined {
     if (got !== undefined && sameResult(got, result)) continue;
     return `it was told ${brief(got)}, due was ${brief(result)}`;
   }
-  return undefined;
+  return told.results.length === due.results.length ? undefined : "it was told too many results";
 }
 
 function sameResult(a: Result, b: Result): boolean {
-  if (a.kind === "put") return b.kind === "put" && samePair(a.previous, b.previous);
-  if (a.kind === "delete") return b.kind === "delete" && a.deleted === b.deleted;
-  if (b.kind !== "range" || a.count !== b.count || a.pairs.length !== b.pairs.length) return false;
-  return a.pairs.every((pair, at) => samePair(pair, b.pairs[at]));
+  switch (a.kind) {
+    case "put":
+      return b.kind === "put" && samePair(a.previous, b.previous);
+    case "delete":
+      return b.kind === "delete" && a.deleted === b.deleted && samePairs(a.previous, b.previous);
+    case "range":
+      if (b.kind !== "range" || (a.hasMore ?? false) !== (b.hasMore ?? false)) return false;
+      return a.count === b.count && samePairs(a.pairs, b.pairs);
+    case "txn":
+      return b.kind === "txn" && answersDiffer(a, b) === undefined;
+  }
+}
+
+function samePairs(a: readonly Pair[] = [], b: readonly Pair[] = []): boolean {
+  return a.length === b.length && a.every((pair, at) => samePair(pair, b[at]));
 }
 
 export function sameEvents(a: readonly HistoryEvent[], b: readonly HistoryEvent[]): boolean {

@@ -11,6 +11,7 @@ import { LeaseHolder } from "./lease-holder.ts";
 import { MixedClient } from "./mixed-client.ts";
 import { Operator } from "./operator.ts";
 import type { Profile } from "./profiles.ts";
+import { runSchemaClient } from "./schema-client.ts";
 import { Spectator } from "./spectator.ts";
 
 export class Traffic {
@@ -32,6 +33,7 @@ export class Traffic {
       for (let number = 1; number <= count; number += 1) this.#running.push(make(number));
     };
     times(clients, (number) => new MixedClient(side, `client${number}`).run());
+    times(side.profile.schemaClients ?? 0, (number) => runSchemaClient(side, `schema${number}`));
     times(leaseClients, (number) => new LeaseHolder(side, `holder${number}`).run());
     times(controllers, (number) => new Controller(side, `controller${number}`).run());
     times(watchers, (number) => {

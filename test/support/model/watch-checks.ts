@@ -3,7 +3,8 @@
  * reliable, resumable, bookmarkable, prev_kv and is-create.
  */
 import type { HistoryEvent, Pair, Problem, WatchRecord, WatchRequest } from "./history.ts";
-import { isInRange, type Replay, sameEvent, samePair } from "./replay.ts";
+import { type Replay, sameEvent, samePair } from "./replay.ts";
+import { isInRange } from "./specification.ts";
 
 const PROBLEMS_MAX = 10;
 
@@ -175,7 +176,11 @@ class WatchCheck {
 
   #checkPrevious(event: HistoryEvent): void {
     const { pair, type, previous } = event;
-    const before = this.#truth.replay.get(pair.key, pair.modRevision - 1);
+    const all = this.#truth.events.get(pair.modRevision) ?? [];
+    // A put creates a key that an open-ended delete has removed earlier in the same revision.
+    const first = all.find((one) => one.pair.key === pair.key);
+    const isRecreated = type === "put" && first?.type === "delete";
+    const before = isRecreated ? undefined : this.#truth.replay.get(pair.key, pair.modRevision - 1);
     const isCreate = type === "put" && pair.createRevision === pair.modRevision;
     if (type === "put" && isCreate !== (before === undefined)) {
       this.#complain("is-create", `${textOf(event)} with create revision ${pair.createRevision}`);
