@@ -66,7 +66,7 @@ function writesOfBranch(ops: readonly RequestOp[]): Writes | undefined {
   return puts.length > 1 && new Set(puts).size < puts.length ? undefined : { puts, deletes };
 }
 
-/** Adds each part's deletes to `first`. Undefined if a part puts a key that was deleted before it. */
+/** Adds each part's deletes to `first`. Undefined if a part puts a key that is already deleted. */
 function joinDeletes(first: Interval[], parts: readonly Writes[]): Interval[] | undefined {
   let deletes = first;
   for (const part of parts) {

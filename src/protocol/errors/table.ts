@@ -299,7 +299,7 @@ const rows = {
    */
   InvalidCompare: [
     Code.INVALID_ARGUMENT,
-    "etcdserver: invalid comparison: its result and target must be known, and its operand must match its target",
+    "etcdserver: invalid comparison: unknown result or target, or the operand of another target",
   ],
   /** The request is not a protobuf message of the called method's type. */
   MalformedRequest: [

@@ -80,7 +80,7 @@ export class Generator {
     if (dice < 680) return { kind: "deleteRange", request: this.#delete() };
     if (dice < 850) {
       const request = this.#txn(known, 0);
-      // The stores would differ from here on. The specification judges these requests instead.
+      // The stores would differ from here on. The specification checks these requests instead.
       return changesOutcome(request) ? this.next(known) : { kind: "txn", request };
     }
     if (dice < 862) return this.#compact(known);

@@ -1,5 +1,5 @@
 /**
- * Requests from the whole schema, judged by test/support/model/specification.ts, on members that
+ * Requests from the whole schema, checked by test/support/model/specification.ts, on members that
  * lag, forward and restart. The simulator sends them too, under all its faults.
  */
 import assert from "node:assert/strict";

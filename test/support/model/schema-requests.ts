@@ -147,7 +147,7 @@ export class SchemaRequests {
     return this.#prng.pick(["", OPEN_END, "z", this.#key(), this.#key()]);
   }
 
-  /** Mostly unique, so that the checker can tell who wrote it. The first letter varies the order. */
+  /** Mostly unique, so that the checker can tell who wrote it. The letter varies the order. */
   #value(): string {
     const letter = this.#prng.pick(["a", "b", "c"]);
     return this.#prng.chance(0.1) ? letter : `${letter}-${this.#source.newValue()}`;
