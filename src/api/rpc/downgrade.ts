@@ -9,7 +9,7 @@ import {
   DowngradeResponseSchema,
   encodeMessage,
 } from "#wire";
-import { afterReadIndex, answering, attempt, coldHeader, type RpcContext } from "./context.ts";
+import { afterReadIndex, answering, coldHeader, type RpcContext } from "./context.ts";
 import { failCall } from "./status.ts";
 
 const VALIDATE = 0;
@@ -58,24 +58,13 @@ function enable(context: RpcContext, call: ServerStream, target: string): void {
   member.propose({ kind: "downgradeInfoSet", enabled: true, version: target }, waiter);
 }
 
-/**
- * Cancels the downgrade. As in etcd, the response is always OK: if canceling fails or no downgrade
- * is in progress, that is only logged.
- */
+/** Cancels the downgrade. It succeeds if none is in progress, so that a client can repeat it. */
 function cancel(context: RpcContext, call: ServerStream): void {
-  const { member, logger } = context;
-  const respondAnyway = () => attempt(context, call, () => respond(context, call));
-  const failed = (error: EtcdError) => {
-    logger.warn("the downgrade was not cancelled", { error: error.message });
-    respondAnyway();
-  };
-  member.readIndex({
-    done: () => {
-      if (!member.downgrade.enabled) return failed(errors.NoInflightDowngrade);
-      const operation = { kind: "downgradeInfoSet", enabled: false, version: "" } as const;
-      member.propose(operation, { call, done: respondAnyway, refused: failed });
-    },
-    refused: failed,
+  const { member } = context;
+  afterReadIndex(context, call, () => {
+    if (!member.downgrade.enabled) return respond(context, call);
+    const waiter = answering(context, call, () => respond(context, call));
+    member.propose({ kind: "downgradeInfoSet", enabled: false, version: "" }, waiter);
   });
 }
 
