@@ -213,8 +213,10 @@ function withdrawLater(context: RpcContext, key: Key, txn: TxnRequest): void {
 async function proclaim(session: Session, bytes: Buffer): Promise<void> {
   const request = decodeMessage(ProclaimRequestSchema, bytes);
   if (request.leader === undefined) throw errors.MissingLeaderKey;
-  const lease = await leaseOrDefault(session.client, request.leader.lease);
   const place = placeOf(request.leader);
+  // A missing key has create revision 0, so the comparison would hold and create the key.
+  if (place.createRevision === 0) throw errors.ElectionNotLeader;
+  const lease = await leaseOrDefault(session.client, request.leader.lease);
   const put = { ...emptyPutRequest(), key: place.key, value: request.value, lease };
   const { succeeded, revision } = await session.client.txn({
     compare: [createdAt(place)],
