@@ -150,6 +150,20 @@ test("ForwardedRequests: leaseTimes returns all keys of a very large lease (PE-1
   assert.deepEqual(await a.peers.network.leaseTimes(b.id, 5n, true), b.handler.lease);
 });
 
+test("ForwardedRequests: an empty response with status 200 → an error, not an expired lease (PE-09, PE-10)", async (t) => {
+  const [a, b] = await startPair(t);
+  b.route = (_request, response) => response.send(200, {}, "");
+  await assert.rejects(a.peers.network.keepAlive(b.id, 7n), /not about this lease/);
+  await assert.rejects(a.peers.network.leaseTimes(b.id, 7n, true), /not about this lease/);
+});
+
+test("Router: a time-to-live request without a lease → not found (PE-10)", async (t) => {
+  const b = await startTestMember(t, 0xbn);
+  b.handler.lease = { ttlSeconds: -1, grantedTtlSeconds: 0, keys: [] };
+  const request = { method: "POST", target: "/leases/internal", body: Buffer.alloc(0) };
+  assert.equal((await ask(t, b.url, request)).status, 404);
+});
+
 test("ForwardedRequests: promote returns the members or the leader's error (PE-07)", async (t) => {
   const [a, b] = await startPair(t);
   assert.deepEqual(await a.peers.network.promote(b.id, 2n ** 64n - 1n), b.handler.members());
@@ -290,7 +304,14 @@ test("encodeMembers, decodeMembers: keep 64-bit IDs, omit empty fields, reject b
       '"clientURLs":["http://c:2"]},{"id":1,"peerURLs":["http://a:1"]}]',
   );
   assert.deepEqual(decodeMembers(text), rows);
-  for (const bad of ["{}", '[{"id":"1"}]', '[{"id":0}]', "[1]", '[{"id":18446744073709551616}]']) {
+  for (const bad of [
+    "{}",
+    "[null]",
+    '[{"id":"1"}]',
+    '[{"id":0}]',
+    "[1]",
+    '[{"id":18446744073709551616}]',
+  ]) {
     assert.throws(() => decodeMembers(bad), Error, bad);
   }
 });

@@ -56,6 +56,8 @@ interface Answer {
   readonly body: Buffer;
 }
 
+/** An empty response, such as a proxy's, would otherwise read as a lease that has expired. */
+const NOT_THE_LEASE = "the response is not about this lease; check the leader's peer URL";
 const PROTOBUF = "application/protobuf";
 /** Routes that only Holdfast has. */
 export const CALLS_TARGET = "/holdfast/calls";
@@ -89,7 +91,9 @@ export class ForwardedRequests {
     const body = marshal(encodeLeaseKeepAliveRequest, { id: leaseId });
     const request = { method: "POST", target: "/leases", contentType: PROTOBUF, body } as const;
     const answer = await this.#request(request);
-    return decodeLeaseKeepAliveResponse(expectedOfLease(answer)).ttlSeconds;
+    const { id, ttlSeconds } = decodeLeaseKeepAliveResponse(expectedOfLease(answer));
+    if (id !== leaseId) throw new Error(NOT_THE_LEASE);
+    return ttlSeconds;
   }
 
   async leaseTimes(leaseId: bigint, withKeys: boolean): Promise<LeaseAnswer> {
@@ -105,10 +109,11 @@ export class ForwardedRequests {
     });
     const decoded = decodeMessage(LeaseInternalResponseSchema, expectedOfLease(answer));
     const times = decoded.LeaseTimeToLiveResponse;
+    if (times?.ID !== leaseId) throw new Error(NOT_THE_LEASE);
     return {
-      ttlSeconds: Number(times?.TTL ?? -1n),
-      grantedTtlSeconds: Number(times?.grantedTTL ?? 0n),
-      keys: (times?.keys ?? []).map((key) => Buffer.from(key).toString("latin1")),
+      ttlSeconds: Number(times.TTL),
+      grantedTtlSeconds: Number(times.grantedTTL),
+      keys: times.keys.map((key) => Buffer.from(key).toString("latin1")),
     };
   }
 

@@ -285,6 +285,8 @@ test("SnapshotReceiver: a bad length, wrong message type or truncated body gets 
   assert.equal(await post(framed(vote, 2 ** 40)), 400);
   assert.equal(await post(framed(Buffer.alloc(20, 0xff))), 400);
   const snapshot = { ...snapshotMessage(b, b), from: 0xcn };
+  const empty = marshal(encodeRaftMessage, { ...snapshot, snapshot: undefined });
+  assert.equal(await post(framed(empty)), 400);
   const taken = framed(marshal(encodeRaftMessage, snapshot));
   assert.equal(await post(taken, { "x-holdfast-format": "store-0" }), 400);
   assert.equal(await post(taken, { "x-holdfast-encoding": "gzip" }), 400);

@@ -159,6 +159,18 @@ test("Router: an unknown member's dial gets 404, but its advertised URLs become 
   assert.equal((await c.handler.messages.next()).from, b.id);
 });
 
+test("Router: an unknown member advertises malformed URLs → a message to it fails, and nothing else does", async (t) => {
+  const [a, b] = await startConnectedPair(t);
+  const headers = { "x-peerurls": "no url,http://[" };
+  const answer = await dial(t, b, { target: "/raft/stream/message/c", headers });
+  assert.equal(answer.status, 404);
+  answer.body.destroy();
+  b.peers.network.send(messageOf({ type: MessageType.VOTE, from: b.id, to: 0xcn, term: 4 }));
+  await b.log.line("cannot send a message");
+  b.peers.network.send(messageOf({ type: MessageType.VOTE, from: b.id, to: a.id, term: 5 }));
+  assert.equal((await a.handler.messages.next()).term, 5);
+});
+
 const REFUSALS: readonly {
   what: string;
   target?: string;
@@ -281,6 +293,15 @@ test("StreamReader: rejects a peer whose version does not support streams (PE-39
   const b = await startTestMember(t, 0xbn, { serverVersion: "2.0.0" });
   b.peers.network.add(a.id, [a.url]);
   b.route = (_request, response) => response.writeHead(200, { "x-server-version": "2.0.9" });
+  a.peers.network.add(b.id, [b.url]);
+  await a.log.line("does not support Raft streams");
+  assert.equal(streamsOf(a, b.id), 0);
+});
+
+test("StreamReader: a peer responds with a malformed version → only its stream fails (PE-39)", async (t) => {
+  const a = await startTestMember(t, 0xan);
+  const b = await startTestMember(t, 0xbn);
+  b.route = (_request, response) => response.writeHead(200, { "x-server-version": "v3.x" });
   a.peers.network.add(b.id, [b.url]);
   await a.log.line("does not support Raft streams");
   assert.equal(streamsOf(a, b.id), 0);
