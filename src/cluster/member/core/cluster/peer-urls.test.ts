@@ -30,6 +30,8 @@ test("checkPeerUrls: an empty list or a malformed URL gives MemberBadURLs (CL-01
     "http://u:p@a:1",
     "http://::1:2380",
     "http://a b:1",
+    "http://a,b:1",
+    "unix://a:1,unix://b:1",
     "http://a:1 http://b:1",
     "ftp://a:1",
     "unix://",

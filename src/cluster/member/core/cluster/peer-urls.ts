@@ -1,9 +1,12 @@
 /** Validates and normalizes peer URLs (CL-01). */
 import { type EtcdError, errors } from "#errors";
 
-/** Scheme, host (a name, an IPv4 address or an IPv6 address in brackets), port; and no path. */
-const HTTP_URL = /^(https?):\/\/((?:\[[0-9a-f:.%]+\]|[^\s/?#@:[\]\\]+):(\d{1,5}))$/i;
-const UNIX_URL = /^(unixs?):\/\/([^\s?#]+)$/i;
+/**
+ * Scheme, host (a name, an IPv4 address or an IPv6 address in brackets), port; and no path. No URL
+ * may have a comma, which separates URLs in flags and in the headers between peers.
+ */
+const HTTP_URL = /^(https?):\/\/((?:\[[0-9a-f:.%]+\]|[^\s/?#@:,[\]\\]+):(\d{1,5}))$/i;
+const UNIX_URL = /^(unixs?):\/\/([^\s?#,]+)$/i;
 const PORT_MAX = 65_535;
 
 /**
