@@ -16,6 +16,7 @@ import { ConfStates } from "../log/conf-states.ts";
 import { Snapshots, type SnapshotsOptions } from "./snapshots.ts";
 
 const APPLIED = { index: 5, term: 2 };
+const REQUEST = { ...emptyRaftMessage(), to: 7n, term: APPLIED.term };
 
 class FileBackend extends MemoryBackend {
   openFile(): Promise<StoreFile> {
@@ -81,7 +82,7 @@ async function sending(backend: MemoryBackend, takesStores: boolean, isAttested 
   });
   const next = async (): Promise<string> => {
     const sent = new Promise<SnapshotSource>((resolve) => waiters.push(resolve));
-    snapshots.send({ ...emptyRaftMessage(), to: 7n });
+    snapshots.send(REQUEST);
     const source = await sent;
     source.close();
     return source.format ?? "bbolt";
@@ -89,7 +90,7 @@ async function sending(backend: MemoryBackend, takesStores: boolean, isAttested 
   /** Sends a second snapshot while the first is in flight, and resolves to its outcome. */
   const second = (): Promise<string> => {
     const sent = new Promise<string>((resolve) => waiters.push(() => resolve("sent")));
-    snapshots.send({ ...emptyRaftMessage(), to: 7n });
+    snapshots.send(REQUEST);
     return Promise.race([sent, told.promise.then(() => "refused")]);
   };
   return { snapshots, next, second, messages, isFailure: told.promise };
@@ -97,7 +98,13 @@ async function sending(backend: MemoryBackend, takesStores: boolean, isAttested 
 
 test("Snapshots: a state that the peers contradict is not sent", async () => {
   const { snapshots, isFailure } = await sending(new FileBackend(), true, false);
-  snapshots.send({ ...emptyRaftMessage(), to: 7n });
+  snapshots.send(REQUEST);
+  assert.equal(await isFailure, true);
+});
+
+test("Snapshots: the store has entries of a later term than the message → it is not sent", async () => {
+  const { snapshots, isFailure } = await sending(new FileBackend(), true);
+  snapshots.send({ ...REQUEST, term: APPLIED.term - 1 });
   assert.equal(await isFailure, true);
 });
 
@@ -135,7 +142,7 @@ test("Snapshots: the message of a bbolt snapshot carries the membership as an et
 test("Snapshots: sending fails if the membership changes while the snapshot is created", async () => {
   const backend = new MemoryBackend();
   const { snapshots, isFailure } = await sending(backend, false);
-  snapshots.send({ ...emptyRaftMessage(), to: 7n });
+  snapshots.send(REQUEST);
   backend.put("members_removed", Buffer.from("b"), Buffer.from("removed"));
   assert.equal(await isFailure, true);
 });

@@ -186,6 +186,8 @@ export class Snapshots {
         if (!this.#isClosed && source.format !== "store" && !data.equals(v2Store())) {
           throw new Error("the membership changed meanwhile; it will be created again");
         }
+        // etcd would install it, and then have a log whose term is above its own.
+        if (applied.term > message.term) throw new Error("another leader was elected meanwhile");
         if (!this.#isClosed) await stateRepair.attested(applied.index, to);
       } catch (error) {
         source.close();
