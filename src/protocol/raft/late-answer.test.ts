@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MessageType } from "#wire";
+import { emptyRaftMessage, MessageType } from "#wire";
 import { newLeader } from "../../../test/support/fixtures/raft-small-cluster.ts";
 
 test("Raft: the response to a delayed message from an earlier term does not trigger a snapshot", () => {
@@ -41,4 +41,17 @@ test("Raft: the response to a delayed message from an earlier term does not trig
   cluster.settle();
   const stores = cluster.sent.filter(({ type }) => type === MessageType.SNAP);
   assert.equal(stores.length, 0, `a whole store is on its way to member ${stores[0]?.to}`);
+});
+
+test("Raft: a pre-vote that was granted for an earlier term → does not start an election", () => {
+  const cluster = newLeader({ preVote: true });
+  const node = cluster.node(2n);
+  cluster.holds = ({ type }) => type === MessageType.PRE_VOTE;
+  node.campaign();
+  cluster.settle();
+  const grant = { ...emptyRaftMessage(), type: MessageType.PRE_VOTE_RESP, from: 3n, to: 2n };
+  node.step({ ...grant, term: 1 });
+  assert.deepEqual([node.raft.role, node.raft.term], ["preCandidate", 1]);
+  node.step({ ...grant, term: 2 });
+  assert.deepEqual([node.raft.role, node.raft.term], ["candidate", 2]);
 });

@@ -536,6 +536,8 @@ export class Raft {
         this.becomeFollower(message.term, message.from);
         return this.#fromLeader(message);
       case MessageType.PRE_VOTE_RESP:
+        // A grant names the term that it is for. A delayed one can be for an earlier campaign.
+        if (!message.reject && message.term !== this.term + 1) return "ok";
         if (this.role === "preCandidate") this.#countVote(message);
         return "ok";
       case MessageType.VOTE_RESP:
