@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { errors } from "#errors";
 import {
   grantAnswer,
   headerAnswer,
@@ -48,5 +49,37 @@ test("Election.observe: reports the current leader after its watch is compacted"
   await overtake(world, 2);
   world.server(0).behavior = () => rangeAnswer("second");
   assert.equal(await second, "second");
+  world.client.close();
+});
+
+test("Leadership.resign: fails, and is called again → the delete is sent again", async () => {
+  const world = new World(1);
+  const server = world.server(0);
+  server.behavior = () => grantAnswer(7n, 60);
+  const session = await world.end(world.client.session());
+  server.behavior = () => txnAnswer(10, 10);
+  const leadership = await world.end(world.client.election("e").campaign(session, "v"));
+  server.behavior = () => errors.Corrupt;
+  await assert.rejects(world.end(leadership.resign()), /corrupt/);
+  const paths: string[] = [];
+  server.behavior = (path) => {
+    paths.push(path);
+    return txnAnswer();
+  };
+  await world.end(leadership.resign());
+  assert.ok(paths.includes("/etcdserverpb.KV/Txn"));
+  world.client.close();
+});
+
+test("Election.campaign: its wait fails → its key is deleted", async () => {
+  const world = new World(1);
+  const server = world.server(0);
+  server.behavior = () => grantAnswer(7n, 60);
+  const session = await world.end(world.client.session());
+  // The candidate joins the queue, fails to read it, and leaves it.
+  const answers = [txnAnswer(undefined, 5), errors.Corrupt, txnAnswer()];
+  server.behavior = () => answers.shift() ?? "silence";
+  await assert.rejects(world.end(world.client.election("e").campaign(session, "v")), /corrupt/);
+  assert.deepEqual(answers, []);
   world.client.close();
 });

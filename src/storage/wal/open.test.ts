@@ -175,3 +175,33 @@ test("resumeWal: rejects a reader that has not reached the end", async () => {
   const reader = await readWal(disk, DIRECTORY, { index: 0, term: 0 });
   await assert.rejects(resumeWal(reader, { clock }), /must be read to its end/);
 });
+
+test("resumeWal: after a leader's snapshot, with its entries torn or not → later segments follow the snapshot", async () => {
+  const snapshot = { index: 40, term: 2 };
+  for (let seed = 1; seed <= 40; seed += 1) {
+    const { disk, wal } = await newLog();
+    await wal.append(entries(1, 4), state(3));
+    await wal.installSnapshot(snapshot, state(40, 2));
+    const large = [41, 42, 43].map((index) => entry(index, Buffer.alloc(700, index), 2));
+    disk.interruptNext(0, () => disk.crash(new Prng(seed)));
+    await assert.rejects(wal.append(large, state(41, 2)));
+    const { reader } = await readAll(disk, snapshot);
+    const resumed = await resumeWal(reader, { clock });
+    assert.ok(reader.lastIndex >= snapshot.index);
+    const next = await resumed.cut();
+    assert.equal(next, reader.lastIndex + 1);
+    await resumed.append(entries(next, next + 1, 2));
+    await resumed.close();
+    assert.equal((await readAll(disk, snapshot)).entries.at(-1)?.index, next);
+  }
+});
+
+test("readWal: a snapshot replaced a longer log of an earlier term → none of that log comes back", async () => {
+  const { disk, wal } = await newLog();
+  await wal.append(entries(1, 10), state(2));
+  const snapshot = { index: 5, term: 2 };
+  await wal.installSnapshot(snapshot, state(5, 2));
+  await wal.close();
+  const { reader, entries: found } = await readAll(disk, snapshot);
+  assert.deepEqual([found, reader.lastIndex, reader.lastTerm], [[], 5, 2]);
+});

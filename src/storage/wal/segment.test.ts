@@ -51,3 +51,10 @@ test("segmentHolding: returns the last segment that starts at or before the inde
   assert.deepEqual(found, [0, 0, 2, 2, 2, 3, 3]);
   assert.equal(segmentHolding(segments.slice(1), 50), -1);
 });
+
+test("walExists: the directory cannot be read → an error, not a member without a WAL", async (t) => {
+  const disk = new SimulatedDisk();
+  await disk.makeDirectory("/wal");
+  t.mock.method(disk, "list", () => Promise.reject(new Error("EMFILE")));
+  await assert.rejects(walExists(disk, "/wal"), /EMFILE/);
+});

@@ -77,6 +77,17 @@ test("monitoring: /health names the alarm, unless it is excluded (HT-01, HT-03)"
   ]);
 });
 
+test("monitoring: an alarm is raised twice and disarmed once → its gauge is 1, and then gone (HT-06)", async () => {
+  const { get, alarm } = await setUp();
+  const gauge = async () =>
+    /^etcd_debugging_server_alarms\{.*\} (\d+)$/m.exec(String((await get("/metrics")).body))?.[1];
+  await alarm(1, 1);
+  await alarm(1, 1);
+  assert.equal(await gauge(), "1");
+  await alarm(2, 1);
+  assert.equal(await gauge(), undefined);
+});
+
 test("monitoring: /health?serializable=true reads without a leader round (HT-02)", async () => {
   const { get } = await setUp();
   assert.equal((await get("/health?serializable=true")).status, 200);

@@ -70,4 +70,40 @@ export const CATALOGUE: readonly Mutant[] = [
     ],
     trial: { kind: "test", file: "test/simulated/service/v2.test.ts", name: "misspelled" },
   },
+  {
+    name: "proclaim-without-revision",
+    story: "A Proclaim without a revision creates a key, and tells its sender that it leads.",
+    patches: [
+      {
+        file: "src/api/rpc/concurrency.ts",
+        search: "place.createRevision === 0",
+        replace: "false",
+      },
+    ],
+    trial: { kind: "test", file: "test/simulated/service/etcd-defects.test.ts", name: "Proclaim" },
+  },
+  {
+    name: "snapshot-above-its-term",
+    story: "A deposed leader sends a snapshot that has entries of its successor's term.",
+    patches: [
+      {
+        file: "src/cluster/member/core/snapshot/snapshots.ts",
+        search: "applied.term > message.term",
+        replace: "false",
+      },
+    ],
+    trial: { kind: "test", file: "src/cluster/member/core/snapshot/snapshots.test.ts" },
+  },
+  {
+    name: "empty-response-expires-lease",
+    story: "An empty response from the leader's peer URL tells a client that its lease is gone.",
+    patches: [
+      {
+        file: "src/cluster/peer/forwarded-requests.ts",
+        search: "(id !== leaseId)",
+        replace: "(false)",
+      },
+    ],
+    trial: { kind: "test", file: "src/cluster/peer/forwarded-requests.test.ts", name: "an empty" },
+  },
 ];

@@ -301,6 +301,7 @@ test("config: zero and small values are adjusted as in etcd", () => {
     ["snapshot-catchup-entries", "0", 5000],
     ["max-concurrent-streams", "0", 4_294_967_295],
     ["compaction-batch-limit", "0", 1000],
+    ["compaction-batch-limit", "-1", 1000],
     ["compaction-sleep-interval", "0", 1],
     ["watch-progress-notify-interval", "0", 600_000],
     ["watch-progress-notify-interval", "-1s", 600_000],
