@@ -334,3 +334,22 @@ test("openLmdbBackend: syncs the directory after its file exists, and before an 
   assert.deepEqual(synced[0], ["data-000001.mdb", "data-000002.mdb"]);
   assert.deepEqual(synced.at(-1), ["data-000002.mdb"]);
 });
+
+test("openLmdbBackend: the power fails while a new store is created → the next start creates it again", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-lmdb-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const handle = await open(directory);
+  await handle.close();
+  // The first sync never ends. The files keep their names and sizes, but none of their bytes.
+  const sync = t.mock.method(Object.getPrototypeOf(handle), "sync", () => {
+    for (const name of readdirSync(directory).filter((one) => one.startsWith("data-"))) {
+      writeFileSync(join(directory, name), Buffer.alloc(2 * PAGE_BYTES));
+    }
+    return Promise.reject(new Error("power loss"));
+  });
+  await assert.rejects(openLmdbBackend({ directory }), /power loss/);
+  sync.mock.restore();
+  const backend = await openLmdbBackend({ directory });
+  assert.equal(backend.applied.index, 0);
+  await backend.close();
+});

@@ -2,7 +2,7 @@
  * Serializes all work that writes a store's file or needs it to stay unchanged. Except when opening
  * a small file, the main thread never waits for the disk.
  */
-import { fdatasync, rmSync, statSync } from "node:fs";
+import { existsSync, fdatasync, rmSync, statSync } from "node:fs";
 import { open, rename, rm, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
@@ -52,7 +52,8 @@ const MAY_BE_FULL: ReadonlySet<string> = new Set(["EIO", "LMDB -30782"]);
 export async function openStoreWriter(options: StoreWriterOptions): Promise<StoreWriter> {
   const { prefetch: _, ...preparation } = options;
   try {
-    await prepare(preparation);
+    const isNew = options.mode === "write" && !existsSync(options.path);
+    await (isNew ? create(preparation) : prepare(preparation));
     // The file may have just been created or renamed, here or by a process that was killed. Sync
     // its directory, or a power loss could take the file away with all later writes.
     await syncPath(dirname(options.path));
@@ -287,6 +288,18 @@ async function prepare(preparation: Preparation): Promise<void> {
   if (bytes <= SMALL_BYTES && preparation.check !== undefined) return prepareStore(preparation);
   const thread = newThread();
   await thread.call("prepare", preparation).finally(() => void thread.close());
+}
+
+/**
+ * Creates a store file under a temporary name. A power loss could otherwise leave a file without a
+ * header, which would keep a new member from starting.
+ */
+async function create(preparation: Preparation): Promise<void> {
+  const draft = `${preparation.path}.tmp`;
+  await prepare({ ...preparation, path: draft });
+  await syncPath(draft);
+  await rm(`${draft}-lock`, { force: true });
+  await rename(draft, preparation.path);
 }
 
 export async function syncPath(path: string): Promise<void> {
