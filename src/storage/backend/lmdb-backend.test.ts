@@ -353,3 +353,12 @@ test("openLmdbBackend: the power fails while a new store is created → the next
   assert.equal(backend.applied.index, 0);
   await backend.close();
 });
+
+test("openLmdbBackend: both header pages of a store are zeroed → damage, not an empty store", async (t) => {
+  const directory = await filled();
+  t.after(() => rmSync(directory, { recursive: true }));
+  const zeroed = readFileSync(storeFile(directory)).fill(0, 0, 2 * PAGE_BYTES);
+  writeFileSync(storeFile(directory), zeroed);
+  await assert.rejects(openLmdbBackend({ directory }), isStoreDamage);
+  assert.ok(readFileSync(storeFile(directory)).equals(zeroed));
+});

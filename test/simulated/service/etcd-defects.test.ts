@@ -20,6 +20,7 @@ import {
   encodeWatchRequest,
   HashKVRequestSchema,
   HashKVResponseSchema,
+  LeaderRequestSchema,
   marshal,
   ProclaimRequestSchema,
   type RequestOp,
@@ -233,4 +234,25 @@ test("Proclaim: a leader key without a revision → not leader, and no key is cr
     message,
   });
   assert.equal(await valueOf(service, "n/2"), undefined);
+});
+
+test("UserAdd and RoleAdd: a name of 40 000 bytes → refused, and the member goes on", async () => {
+  const service = await Service.open();
+  // Both requests have the name in field 1.
+  const request = encodeMessage(LeaderRequestSchema, { name: Buffer.alloc(40_000, "n") });
+  const { code, message } = errors.InvalidAuthMgmt;
+  for (const method of ["UserAdd", "RoleAdd"]) {
+    assert.deepEqual(await service.call(`/etcdserverpb.Auth/${method}`, request), {
+      code,
+      message,
+    });
+  }
+  assert.equal((await service.put({ key: "k" })).code, Code.OK);
+});
+
+test("txn: an operation without a request → refused, and the member goes on", async () => {
+  const service = await Service.open();
+  // Field 2, `success`, with an empty message.
+  assert.equal((await service.call(TXN, Buffer.of(0x12, 0))).code, Code.INVALID_ARGUMENT);
+  assert.equal((await service.put({ key: "k" })).code, Code.OK);
 });
