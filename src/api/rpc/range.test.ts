@@ -18,7 +18,7 @@ import {
   type TxnResponse,
 } from "#wire";
 import { readStore } from "../../../test/support/fixtures/read-range.ts";
-import { RpcFixture, seen } from "../../../test/support/fixtures/rpc.ts";
+import { RpcFixture } from "../../../test/support/fixtures/rpc.ts";
 
 const SMALL_SLICES = { ...DEFAULT_APPLY_SETTINGS, sliceUnits: 128 };
 
