@@ -44,7 +44,7 @@ test("holdfast disaster recover: without --yes, only reports and changes nothing
   const { code, stdout } = await disaster("recover", directory);
   assert.equal(code, 1);
   assert.match(stdout, /holdfast disaster recover \S+ --yes\n$/);
-  assert.deepEqual(readdirSync(directory).sort(), ["lock", "member"]);
+  assert.deepEqual(readdirSync(directory).sort(), ["member"]);
 });
 
 test("holdfast disaster recover: --yes recovers, keeps the old data and prints next steps; a rerun only reprints", async (t) => {

@@ -193,7 +193,7 @@ test("v2 keys: importing etcd's fails with --enable-v2 and warns without it; Hol
   assert.match((await http(`${keys}/a`)).body, /"value":"2"/);
 });
 
-test("known issue: member/ is removed → etcd's etcdutl restores there only once lock/ is removed too", {
+test("data directory: a stopped member's member/ is removed → etcd's etcdutl restores there", {
   skip: etcdBinaries("3.7").skip,
 }, async (t) => {
   const { parent, dataDirectory, launch } = await hostOf(t, "3.7");
@@ -210,7 +210,5 @@ test("known issue: member/ is removed → etcd's etcdutl restores there only onc
       dataDirectory,
     ]);
   rmSync(join(dataDirectory, "member"), { recursive: true });
-  assert.match((await restore()).stderr, /not empty/);
-  rmSync(join(dataDirectory, "lock"), { recursive: true });
   assert.equal((await restore()).code, 0);
 });

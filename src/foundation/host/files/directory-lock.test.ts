@@ -1,12 +1,20 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { lockDirectory } from "../index.ts";
+import { lockDirectory, shareDirectory } from "../index.ts";
 
 const HOLDER = `
 import { lockDirectory } from ${JSON.stringify(new URL("./directory-lock.ts", import.meta.url).href)};
@@ -54,7 +62,7 @@ test("lockDirectory: a second process is refused with the holder's PID until the
       "stop it first, or choose another --data-dir",
   );
   await lock.release();
-  assert.deepEqual(readdirSync(join(directory, "lock")), ["holder"]);
+  assert.deepEqual(readdirSync(directory), []);
   assert.equal(await starter(t).start(directory), "held");
 });
 
@@ -137,5 +145,40 @@ test("lockDirectory: is refused while Holdfast 0.1 listens on its lock socket, a
   );
   await once(released.close(), "close");
   await (await lockDirectory(directory)).release();
-  assert.deepEqual(readdirSync(place), ["holder"]);
+  assert.deepEqual(readdirSync(directory), []);
+});
+
+test("lockDirectory: processes take and release it in a loop → never two holders", async (t) => {
+  const directory = temporary(t);
+  const loop = `${HOLDER.split("\n")[1]}
+    import { mkdirSync, rmdirSync } from "node:fs";
+    for (let held = 0; held < 200; ) {
+      const lock = await lockDirectory(process.argv[1]).catch((error) => {
+        if (!/is in use/.test(error.message)) throw error;
+      });
+      if (lock === undefined) continue;
+      held += 1;
+      mkdirSync(process.argv[1] + "/inside");
+      await new Promise(setImmediate);
+      rmdirSync(process.argv[1] + "/inside");
+      await lock.release();
+    }`;
+  const exits = [1, 2, 3].map(() => {
+    const words = ["--input-type=module", "-e", loop, directory];
+    return once(spawn(process.execPath, words, { stdio: "inherit" }), "exit");
+  });
+  for (const [code] of await Promise.all(exits)) assert.equal(code, 0);
+});
+
+test("shareDirectory: a stopped member's directory is being read → no member starts on it", async (t) => {
+  const directory = temporary(t);
+  mkdirSync(join(directory, "member"));
+  writeFileSync(join(directory, "member", "format"), "");
+  const readers = [shareDirectory(directory), shareDirectory(directory)];
+  await assert.rejects(lockDirectory(directory), /in use by a command that reads it/);
+  assert.deepEqual(readdirSync(directory), ["member"]);
+  for (const reader of readers) await reader.release();
+  const lock = await lockDirectory(directory);
+  assert.throws(() => shareDirectory(directory), /in use by process/);
+  await lock.release();
 });

@@ -3,20 +3,26 @@
  * `<directory>/lock/holder`. The kernel releases the lock when the process exits, however it exits.
  * It works across containers, and across hosts on a file system that supports fcntl locks.
  *
- * The file names the last holder, for error messages only. It is never removed: two processes could
- * otherwise lock different files of the same name.
+ * The file names the last holder, for error messages only. The holder removes it on release, since
+ * etcd's tools expect nothing beside `member`. So a process that gets the lock checks that its file
+ * still has that name.
  */
 import {
   closeSync,
   constants,
+  fstatSync,
   ftruncateSync,
+  lstatSync,
   mkdirSync,
   openSync,
   readFileSync,
+  type Stats,
+  statSync,
   writeSync,
 } from "node:fs";
+import { rmdir, stat, unlink } from "node:fs/promises";
 import { hostname } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 // Pinned to 1.5: from 1.6 on, loading it crashes Node.js 20, which the library supports.
 // @ts-expect-error That version has no type declarations.
 import { tryLock } from "fs-native-extensions";
@@ -28,6 +34,8 @@ import { giveOwner } from "./owner.ts";
 import { hasSocketHolder } from "./released-lock.ts";
 
 export const LOCK_DIRECTORY = DATA_NAMES.lock;
+
+const CREATING = constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW;
 
 export interface DirectoryLock {
   release(): Promise<void>;
@@ -56,25 +64,37 @@ export async function lockDirectory(
   const place = join(directory, LOCK_DIRECTORY);
   const path = join(place, "holder");
   let descriptor: number | undefined;
-  const release = async (): Promise<void> => {
+  const close = (): void => {
     if (descriptor !== undefined) closeSync(descriptor);
     descriptor = undefined;
   };
+  const inUse = (holder: string): DirectoryInUse =>
+    new DirectoryInUse(
+      `${kind} directory ${directory} is in use by ${holder}: ` +
+        `stop it first, or choose another ${FLAGS[kind]}`,
+    );
+  const release = async (): Promise<void> => {
+    // Members of older releases share a backup directory, and do not check their file's name.
+    if (descriptor !== undefined && kind !== "backup") await removeLockFile(descriptor, path);
+    close();
+  };
   try {
-    makeIfMissing(place);
-    descriptor = openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW, 0o600);
+    while (descriptor === undefined) {
+      descriptor = openLockFile(path);
+      if (descriptor === undefined) continue;
+      if (!tryLockFile(descriptor)) throw inUse(holderOf(descriptor));
+      if (!isSameFile(fstatSync(descriptor), statSync(path, { throwIfNoEntry: false }))) close();
+    }
     giveOwner(ownerModel, place);
-    const holder = await acquire(descriptor, place);
-    if (holder !== undefined) {
-      throw new DirectoryInUse(
-        `${kind} directory ${directory} is in use by ${holder}: ` +
-          `stop it first, or choose another ${FLAGS[kind]}`,
-      );
+    if (await hasSocketHolder(place)) throw inUse("a process of Holdfast 0.1");
+    if (isShared(directory)) {
+      await release();
+      throw inUse("a command that reads it");
     }
     recordHolder(descriptor);
     return { release };
   } catch (error) {
-    await release();
+    close();
     if (error instanceof DirectoryInUse) throw error;
     const reason = explainFileError(error, path).message;
     throw new HostError(`cannot lock ${kind} directory ${directory}: ${reason}`, error);
@@ -83,30 +103,61 @@ export async function lockDirectory(
 
 /**
  * Takes a shared lock, so that no member can start on a data directory while it is being read.
- * Several readers can hold the lock. It writes nothing, so it works on a read-only mount. Throws
- * DirectoryInUse.
+ * Several readers can hold the lock. It writes nothing, so it works on a read-only mount. A stopped
+ * member leaves no lock file, so the format file is locked too. Throws DirectoryInUse.
  */
 export function shareDirectory(directory: string): DirectoryLock {
-  const path = join(directory, LOCK_DIRECTORY, "holder");
-  const descriptor = unlessCode(["ENOENT"], () => openSync(path, "r"));
-  if (descriptor === undefined) return { release: () => Promise.resolve() };
-  if (tryLockFile(descriptor, true)) return { release: async () => closeSync(descriptor) };
-  const holder = holderOf(descriptor);
-  closeSync(descriptor);
-  throw new DirectoryInUse(`data directory ${directory} is in use by ${holder}: stop it first`);
+  const descriptors: number[] = [];
+  const close = (): void => {
+    for (const descriptor of descriptors.splice(0)) closeSync(descriptor);
+  };
+  // `lockDirectory` goes in the opposite order, so one of the two always sees the other.
+  for (const path of [formatFileOf(directory), join(directory, LOCK_DIRECTORY, "holder")]) {
+    const descriptor = unlessCode(["ENOENT"], () => openSync(path, "r"));
+    if (descriptor === undefined) continue;
+    descriptors.push(descriptor);
+    if (tryLockFile(descriptor, true)) continue;
+    const holder = holderOf(descriptor);
+    close();
+    throw new DirectoryInUse(`data directory ${directory} is in use by ${holder}: stop it first`);
+  }
+  return { release: async () => close() };
+}
+
+function isShared(directory: string): boolean {
+  // The member reports a format file that it cannot use.
+  const unusable = ["ENOENT", "ENOTDIR", "EISDIR", "EACCES", "EPERM", "EROFS"];
+  const descriptor = unlessCode(unusable, () => openSync(formatFileOf(directory), "r+"));
+  if (descriptor === undefined) return false;
+  try {
+    return !tryLockFile(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+function formatFileOf(directory: string): string {
+  return join(directory, DATA_NAMES.member, DATA_NAMES.format);
+}
+
+/** A lock file that cannot be removed, as on a disk that has failed, blocks nobody. */
+async function removeLockFile(descriptor: number, path: string): Promise<void> {
+  try {
+    if (!isSameFile(fstatSync(descriptor), await stat(path))) return;
+    await unlink(path);
+    await rmdir(dirname(path));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
+  }
+}
+
+function isSameFile(a: Stats, b: Stats | undefined): boolean {
+  return a.ino === b?.ino && a.dev === b.dev;
 }
 
 /** Takes an OFD lock on the whole file, exclusive by default. False if another lock conflicts. */
 export function tryLockFile(descriptor: number, shared = false): boolean {
   return (tryLock as (descriptor: number, options: object) => boolean)(descriptor, { shared });
-}
-
-/** Takes the lock. Returns undefined on success, or else a description of its holder. */
-async function acquire(descriptor: number, place: string): Promise<string | undefined> {
-  if (tryLockFile(descriptor)) {
-    return (await hasSocketHolder(place)) ? "a process of Holdfast 0.1" : undefined;
-  }
-  return holderOf(descriptor);
 }
 
 function holderOf(descriptor: number): string {
@@ -124,6 +175,15 @@ function recordHolder(descriptor: number): void {
   );
 }
 
-function makeIfMissing(path: string): void {
-  unlessCode(["EEXIST"], () => mkdirSync(path, 0o700));
+/** Undefined if the last holder has just removed the file's directory. */
+function openLockFile(path: string): number | undefined {
+  unlessCode(["EEXIST"], () => mkdirSync(dirname(path), 0o700));
+  try {
+    return openSync(path, CREATING, 0o600);
+  } catch (error) {
+    // A dangling symbolic link gives the same error, but would give it forever.
+    const found = lstatSync(dirname(path), { throwIfNoEntry: false });
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT" || found?.isSymbolicLink()) throw error;
+    return undefined;
+  }
 }
