@@ -33,6 +33,11 @@ export interface OpenFile extends ReadableFile {
 export interface Disk {
   /** Opens a file. With "create" it must not exist yet (EEXIST); with "read" or "write" it must. */
   open(path: string, mode: "read" | "write" | "create"): Promise<OpenFile>;
+  /**
+   * Creates a file that has no name in `directory`, and that vanishes when it is closed. Undefined
+   * if the file system cannot do that.
+   */
+  openUnnamed?(directory: string): Promise<OpenFile | undefined>;
   /** The sorted names in a directory. Rejects with ENOENT if the directory is missing. */
   list(directory: string): Promise<string[]>;
   /** Like `list`, but slower, and does not block the event loop on a very large directory. */

@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -18,13 +26,31 @@ test("write check: a directory cannot be written → reported until it can, and 
     await check.idle();
     return check.problem(nowMs);
   };
-  assert.match((await problemAt(0)) ?? "", /ENOENT.*wal\/write-check/);
+  assert.match((await problemAt(0)) ?? "", /ENOENT.*wal/);
   mkdirSync(wal);
   // As a crash during a check leaves it.
   writeFileSync(join(wal, entryName("writeCheck")), "");
   assert.equal(await isVacant(hostDisk, root), true);
   assert.equal(await problemAt(2_000), undefined);
   assert.deepEqual(readdirSync(root, { recursive: true }), ["wal"]);
+});
+
+test("write check: the directory looks unchanged to a program that copies it", async (t) => {
+  const root = mkdtempSync(join(tmpdir(), "write-check-"));
+  t.after(() => rmSync(root, { recursive: true }));
+  const probe = await hostDisk.openUnnamed?.(root);
+  await probe?.close();
+  utimesSync(root, 1, 1);
+  for (const [disk, isUnchanged] of [
+    [hostDisk, probe !== undefined],
+    [{ ...hostDisk, openUnnamed: async () => undefined }, false],
+  ] as const) {
+    const check = new WriteCheck(disk, [root], 0);
+    check.tick(0);
+    await check.idle();
+    assert.deepEqual([check.problem(0), readdirSync(root)], [undefined, []]);
+    assert.equal(statSync(root).mtimeMs === 1_000, isUnchanged);
+  }
 });
 
 test("write check: the disk hangs → reported after ten seconds, with one request outstanding", () => {

@@ -51,7 +51,7 @@ export class WriteCheck {
     try {
       for (const directory of this.#directories) {
         running.directory = directory;
-        await this.#write(`${directory}/${entryName("writeCheck")}`);
+        await this.#write(directory);
       }
       this.#failure = undefined;
     } catch (error) {
@@ -61,17 +61,20 @@ export class WriteCheck {
     this.#running = undefined;
   }
 
-  async #write(path: string): Promise<void> {
+  async #write(directory: string): Promise<void> {
     const disk = this.#disk;
+    const path = `${directory}/${entryName("writeCheck")}`;
     // A crash may have left the file behind.
     if (await disk.exists(path)) await disk.remove(path);
-    const file = await disk.open(path, "create");
+    // A name that comes and goes makes `cp`, `tar` and `rsync` of the directory fail.
+    const unnamed = await disk.openUnnamed?.(directory);
+    const file = unnamed ?? (await disk.open(path, "create"));
     try {
       await file.write(CONTENT, 0);
       await file.sync();
     } finally {
       await file.close();
-      await disk.remove(path);
+      if (unnamed === undefined) await disk.remove(path);
     }
   }
 }

@@ -15,6 +15,8 @@ import { IS_LINUX } from "#native";
 import { listInSlices } from "./list-in-slices.ts";
 
 const DURABLE = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
+/** O_TMPFILE, for which Node has no constant. */
+const UNNAMED = 0o20000000 | fs.constants.O_DIRECTORY | fs.constants.O_RDWR;
 
 type Done = (error: Error | null) => void;
 
@@ -231,6 +233,12 @@ export const hostDisk: Disk = {
   async open(path, mode) {
     return new HostFile(path, await openDescriptor(path, OPEN_FLAGS[mode]));
   },
+  async openUnnamed(directory) {
+    if (!IS_LINUX) return undefined;
+    const isUnsupported = ignoring("ENOTSUP", "EISDIR", "EINVAL");
+    const descriptor = await openDescriptor(directory, UNNAMED).catch(isUnsupported);
+    return descriptor === undefined ? undefined : new HostFile(directory, descriptor);
+  },
   async list(directory) {
     return (await fs.promises.readdir(directory)).sort();
   },
@@ -272,20 +280,22 @@ export const hostDisk: Disk = {
 
 /** `disk` without syncs (`--unsafe-no-fsync`). A power failure may lose the latest writes. */
 export function withoutSync(disk: Disk): Disk {
+  const unsynced = (file: OpenFile): OpenFile => ({
+    path: file.path,
+    write: (bytes, offset) => file.write(bytes, offset),
+    writeDurable: (bytes, offset) => file.write(bytes, offset),
+    read: (into, offset) => file.read(into, offset),
+    size: () => file.size(),
+    truncate: (sizeBytes) => file.truncate(sizeBytes),
+    sync: () => Promise.resolve(),
+    close: () => file.close(),
+  });
   return {
     ...disk,
-    async open(path, mode) {
-      const file = await disk.open(path, mode);
-      return {
-        path: file.path,
-        write: (bytes, offset) => file.write(bytes, offset),
-        writeDurable: (bytes, offset) => file.write(bytes, offset),
-        read: (into, offset) => file.read(into, offset),
-        size: () => file.size(),
-        truncate: (sizeBytes) => file.truncate(sizeBytes),
-        sync: () => Promise.resolve(),
-        close: () => file.close(),
-      };
+    open: async (path, mode) => unsynced(await disk.open(path, mode)),
+    async openUnnamed(directory) {
+      const file = await disk.openUnnamed?.(directory);
+      return file && unsynced(file);
     },
     syncDirectory: () => Promise.resolve(),
   };
