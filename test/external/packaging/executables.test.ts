@@ -1,6 +1,13 @@
 /** The single executables, built from this checkout. release.test.ts has the archives. */
 import assert from "node:assert/strict";
-import { chmodSync, readFileSync, readlinkSync, renameSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer } from "node:http2";
 import { join } from "node:path";
 import { before, describe, test } from "node:test";
@@ -41,7 +48,13 @@ describe("single executables", { skip: process.platform !== "linux" && "needs Li
     assert.equal(await output("renamed", "version"), "etcdutl version: 3.5.99\nAPI version: 3.5\n");
   });
 
-  test("etcd: closed standard streams → has its settings, libraries and assets", async (t) => {
+  test("executables: after strip → still run", async () => {
+    const stripped = await run("strip", ["-o", join(bin, "stripped"), join(bin, "etcd")]);
+    assert.equal(stripped.code, 0, stripped.stderr);
+    assert.match(await output("stripped", "--version"), /^etcd Version: 3\.5\.99\n/);
+  });
+
+  test("etcd: closed standard streams, and its configuration on a descriptor → has its settings, libraries and assets", async (t) => {
     const [port, consolePort, tracePort] = [await freePort(), await freePort(), await freePort()];
     const paths: string[] = [];
     const collector = createServer((request) => paths.push(request.url));
@@ -60,14 +73,15 @@ describe("single executables", { skip: process.platform !== "linux" && "needs Li
       "distributed-tracing-sampling-rate": 1_000_000,
     };
     writeFileSync(file, JSON.stringify(config));
-    const words = [join(bin, "etcd"), "--config-file", file];
-    const closing = ["-c", 'exec "$@" <&- >&- 2>&-', "sh"];
+    const words = [join(bin, "etcd"), "--config-file", "/dev/fd/9"];
+    const closing = ["-c", 'exec "$@" <&- >&- 2>&- 9<"$0"', file];
     const server = new Background("sh", [...closing, ...words], { MALLOC_ARENA_MAX: "" });
     t.after(() => server.end("SIGKILL"));
     await poll("it serves", async () => (await probe(`${url}/version`)) !== undefined);
     const read = (name: string): string => readFileSync(`/proc/${server.pid}/${name}`, "utf8");
     assert.deepEqual([read("comm"), read("cmdline")], ["etcd\n", `${words.join("\0")}\0`]);
-    assert.ok(read("environ").includes("MALLOC_ARENA_MAX=1\0"));
+    const names = readdirSync(`/proc/${server.pid}/task`).map((id) => read(`task/${id}/comm`));
+    assert.equal(names.filter((name) => name === "libuv-worker\n").length, 16);
     assert.equal(readlinkSync(`/proc/${server.pid}/fd/2`), "/dev/null");
     assert.equal(await output("etcdctl", "--endpoints", url, "put", "k", "v"), "OK\n");
 

@@ -6,6 +6,7 @@ import { isBuiltin } from "node:module";
 import { basename } from "node:path";
 import { getAsset } from "node:sea";
 import { isMainThread } from "node:worker_threads";
+import type Koffi from "koffi";
 import { loadAddon, repairStandardStreams } from "./addons.ts";
 
 export interface Settings {
@@ -16,6 +17,9 @@ export interface Settings {
   /** The asset for each package. */
   readonly packages: Readonly<Record<string, string>>;
 }
+
+/** A parameter of mallopt(3). */
+const M_ARENA_MAX = -8;
 
 type Require = (id: string) => unknown;
 
@@ -34,16 +38,21 @@ function requireOther(id: string): unknown {
   return load(`./${file}`);
 }
 
+/** libuv reads its variable when it first uses its pool, but libc has already read its own. */
+function applyDefaults(): void {
+  const unset = Object.entries(settings.environment).filter(([name]) => !process.env[name]);
+  Object.assign(process.env, Object.fromEntries(unset));
+  const koffi = requireOther("koffi") as typeof Koffi;
+  const mallopt = koffi.load(null).func("int mallopt(int, int)");
+  mallopt(M_ARENA_MAX, Number(process.env["MALLOC_ARENA_MAX"]) || 1);
+}
+
 function runMain(): void {
-  const { verb, environment } = settings;
+  const { verb } = settings;
   const words = process.argv.slice(2);
-  // libc reads its variables only when a process starts. The tools are too brief to need them.
-  const unset = Object.entries(environment).filter(([name]) => !process.env[name]);
-  if (verb === undefined && unset.length > 0) {
-    const env = { ...process.env, ...Object.fromEntries(unset) };
-    process.execve?.(process.execPath, [process.argv0, ...words], env);
-  }
   repairStandardStreams();
+  // The tools are too brief to need the tuning.
+  if (verb === undefined) applyDefaults();
   if (verb !== undefined) process.argv.splice(2, 0, verb);
   else if (words[0] === "agent") {
     process.env["HOLDFAST_LAUNCHER"] = process.argv0.includes("/")
