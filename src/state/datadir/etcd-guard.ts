@@ -22,7 +22,8 @@ import { writeWhole } from "./whole-file.ts";
 export const FILE_COPY_WARNING =
   "under Holdfast, member/snap/db is a directory without data, so a backup job that copies it " +
   'still succeeds but saves nothing; change such jobs to "etcdctl snapshot save", or set ' +
-  "--backup-location";
+  "--backup-location. Remove Gardener's etcd-backup-restore first: it takes that directory for " +
+  "corruption, and deletes the data";
 
 const GUARD_OWNER = "This data belongs to Holdfast.";
 const GUARD_NOTE = Buffer.from(
