@@ -1,7 +1,8 @@
 /** A worker thread whose methods can be called. If it throws, exits or hangs, its calls fail. */
+import { existsSync, realpathSync } from "node:fs";
 import { getAsset, isSea } from "node:sea";
-import { type Transferable, Worker } from "node:worker_threads";
-import { errorText, toError } from "#base";
+import { isMainThread, type Transferable, Worker } from "node:worker_threads";
+import { codeOf, errorText, toError } from "#base";
 import { backoffMs } from "#io";
 import { ThreadCall, CALL_OVER, type ParentMessage, type ThreadMessage } from "./call.ts";
 import type { ThreadMonitor } from "./monitor.ts";
@@ -244,6 +245,7 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
     const { entry, workerData, heapMb, youngMb = 4 } = this.#options;
     const [name, beside] = entry;
     const file = new URL(`${name}.${beside.endsWith(".ts") ? "ts" : "js"}`, beside);
+    leaveRemovedDirectory();
     // A single executable has no module files, so the worker evaluates the embedded start script,
     // which selects the thread's code by the name in `argv`.
     const worker = new Worker(isSea() ? getAsset("start.js", "utf8") : file, {
@@ -296,5 +298,24 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
   #after(delayMs: number, action: () => void): void {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(action, delayMs).unref();
+  }
+}
+
+/**
+ * Node.js cannot start a worker once the working directory has been removed. This moves to a
+ * directory in which nothing can be created, so that relative paths still lead nowhere.
+ */
+function leaveRemovedDirectory(): void {
+  if (!isMainThread || !isWorkingDirectoryRemoved()) return;
+  process.chdir(existsSync("/proc/self/task") ? "/proc/self/task" : "/");
+}
+
+function isWorkingDirectoryRemoved(): boolean {
+  try {
+    // `process.cwd` would answer from a cache.
+    realpathSync.native(".");
+    return false;
+  } catch (error) {
+    return codeOf(error) === "ENOENT";
   }
 }
