@@ -1,6 +1,7 @@
 /** Tests the server as a process, through its sockets, output and exit codes. */
 import assert from "node:assert/strict";
 import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import {
   chmodSync,
@@ -602,4 +603,37 @@ test("program: a configuration file replaces flags and environment, and unknown 
   assert.match(program.output, /c\.yml:6:1: unknown key .*: lisen-client-urls/);
   const [code, line] = await failing(new Program(t, ["--config-file", join(directory, "none")]));
   assert.deepEqual([code, /--config-file .*none cannot be read: ENOENT/.test(line)], [1, true]);
+});
+
+test("program: an empty configuration file, or a path with ~ or a variable → a warning names the directory", async (t) => {
+  const directory = temporary(t);
+  for (const path of ["~/data", "${HOME}/data"]) {
+    const words = ["--data-dir", path, ...ANY_PORT, ...ADVERTISED];
+    const program = new Program(t, words, { cwd: directory });
+    await program.line("starting Holdfast");
+    assert.ok(program.output.includes(`the path in use is ${join(directory, path)}`));
+    await program.end();
+  }
+  // The file in its place stops the start before the default ports are bound.
+  writeFileSync(join(directory, "default.etcd"), "");
+  writeFileSync(join(directory, "c.yml"), "# nothing yet\n");
+  const program = new Program(t, ["--config-file", "c.yml"], { cwd: directory });
+  assert.equal(await program.exit(), 1);
+  assert.ok(program.output.includes(`directory in use is ${join(directory, "default.etcd")}`));
+});
+
+test("program: its working directory is removed → it still starts threads, and finds ../data", async (t) => {
+  const directory = temporary(t);
+  const cwd = join(directory, "installer");
+  mkdirSync(cwd);
+  const program = new Program(t, ["--data-dir", "../data", ...ANY_PORT, ...ADVERTISED], { cwd });
+  const url = await program.url();
+  rmSync(cwd, { recursive: true });
+  const post = (path: string, json: object) =>
+    fetch(`${url}/v3/${path}`, { method: "POST", body: JSON.stringify(json) });
+  // A tiny store is copied without a thread.
+  await post("kv/put", { key: "aw==", value: randomBytes(900_000).toString("base64") });
+  assert.equal((await post("maintenance/defragment", {})).status, 200);
+  assert.match(await (await post("maintenance/snapshot", {})).text(), /^{"result":/);
+  assert.equal((await fetch(`${url}/health`)).status, 200);
 });

@@ -3,11 +3,14 @@
  * prints one line on stderr (a log line, if the log goes there) and exits with 1. A command line
  * that cannot be parsed prints the usage and exits with 2.
  */
+import { statSync } from "node:fs";
+import { resolve } from "node:path";
 import { FlagError } from "#cli";
 import { errorText } from "#base";
 import {
   explainFileError,
   holdingTimers,
+  HostError,
   type HostLogger,
   openLog,
   openProcessMemory,
@@ -46,16 +49,33 @@ interface Plan {
   readonly warnings: readonly string[];
   /** Whether the agent derived its address from the route to --join, because no flag set it. */
   readonly isAddressDerived: boolean;
+  readonly configFile: string | undefined;
 }
 
 async function plan(parts: readonly string[], isAgent: boolean): Promise<Plan> {
-  const { settings, warnings: early } = await readSettings(parts, isAgent);
+  const { settings, warnings: early, file } = await readSettings(parts, isAgent);
   const agentFlags = isAgent ? await import("./agent/agent-flags.ts") : undefined;
   const isAddressDerived = agentFlags?.derivesAddress(settings) === true;
   const given = agentFlags === undefined ? settings : await agentFlags.withAgentDefaults(settings);
   const { config, warnings } = resolveConfig(given);
   await checkBackupFlags(config.flags);
-  return { config, warnings: [...early, ...warnings], isAddressDerived };
+  const all = [...early, ...warnings];
+  if (file?.isEmpty === true) {
+    all.push(
+      `the configuration file ${file.path} has no settings, so the defaults apply; ` +
+        `the data directory in use is ${resolve(config.dataDirectory)}`,
+    );
+  }
+  return { config, warnings: all, isAddressDerived, configFile: file?.path };
+}
+
+/** A restart in place closes inherited descriptors, and a pipe has been read to its end. */
+function checkReadableAgain(configFile: string): void {
+  if (!/^\/(dev|proc\/self)\/fd\//.test(configFile) && statSync(configFile).isFile()) return;
+  throw new HostError(
+    `the agent cannot restart itself, because --config-file ${configFile} cannot be read again; ` +
+      "start it again, or put its configuration in a regular file",
+  );
 }
 
 function logStart(config: ServerConfig, logger: Logger): void {
@@ -76,7 +96,8 @@ function tune(logger: Logger): void {
   if (IS_LINUX) trimRegularly(openProcessMemory(logger), systemTimers);
 }
 
-async function runAgent({ config, isAddressDerived }: Plan, logger: HostLogger): Promise<void> {
+async function runAgent(planned: Plan, logger: HostLogger): Promise<void> {
+  const { config, isAddressDerived, configFile } = planned;
   const { execInstalled, startAgent } = await import("./agent/start-agent.ts");
   // Ping first: after a restart by exec, systemd's watchdog timer is already running.
   startWatchdogPings(process.env, process.pid, systemTimers);
@@ -98,7 +119,9 @@ async function runAgent({ config, isAddressDerived }: Plan, logger: HostLogger):
   logger.info("restarting into the installed version");
   await waitAtMost(holdingTimers, STOP_MS_MAX, agent.close());
   await logger.flush();
-  if (!isStopping) execInstalled();
+  if (isStopping) return;
+  if (configFile !== undefined) checkReadableAgain(configFile);
+  execInstalled();
 }
 
 async function run(config: ServerConfig, logger: HostLogger): Promise<void> {

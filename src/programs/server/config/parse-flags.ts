@@ -1,4 +1,5 @@
 /** Parses the flags' string values into typed values, by the rules in the flag table. */
+import { resolve } from "node:path";
 import { mistypedPath } from "#base";
 import type { Settings } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
@@ -59,6 +60,10 @@ function validate(flag: Flag, text: string, warnings: string[]): FlagValue {
   }
   const mistake = flag.createsPath ? mistypedPath(text) : undefined;
   if (mistake !== undefined) throw new ConfigError(`--${name} takes a local path, but ${mistake}`);
+  if (flag.path !== undefined) {
+    const check = (path: string): string => checkPath(name, path, warnings);
+    return typeof value === "string" ? check(value) : (value as readonly string[]).map(check);
+  }
   if (typeof value !== "number") return value;
   if (value <= 0 && flag.positive) throw new ConfigError(`--${name} must be >0 (set to ${text})`);
   if (value <= 0 && flag.zeroIsDefault) return parse(flag, flag.default);
@@ -69,4 +74,15 @@ function validate(flag: Flag, text: string, warnings: string[]): FlagValue {
   const minimum = parse(flag, flag.atLeast) as number;
   if (value < minimum) warnings.push(`--${name} increased to its minimum, ${flag.atLeast}`);
   return Math.max(value, minimum);
+}
+
+function checkPath(name: string, path: string, warnings: string[]): string {
+  if (/^[~$]/.test(path)) {
+    warnings.push(
+      `--${name} begins with "${path[0]}", which only a shell expands; ` +
+        `the path in use is ${resolve(path)}`,
+    );
+  }
+  // Such a path must keep working if the working directory is removed.
+  return path.startsWith("../") ? resolve(path) : path;
 }

@@ -9,11 +9,18 @@ import { TransientConfigError } from "./config-error.ts";
 import { applyFileRules } from "./file-rules.ts";
 import { AGENT_FLAGS } from "./flags/agent.ts";
 
+export interface ReadSettings {
+  readonly settings: Settings;
+  readonly warnings: readonly string[];
+  /** The configuration file, if one is used. */
+  readonly file?: { readonly path: string; readonly isEmpty: boolean };
+}
+
 /** Reads the options from all sources. Throws FlagError or ConfigError. */
 export async function readSettings(
   parts: readonly string[],
   isAgent: boolean,
-): Promise<{ settings: Settings; warnings: readonly string[] }> {
+): Promise<ReadSettings> {
   const line = readCommandLine(parts);
   const warnings = [...line.warnings];
   const warn = (message: string, key: string): void => void warnings.push(`${message}: ${key}`);
@@ -21,22 +28,23 @@ export async function readSettings(
   if (!isAgent && agentFlag !== undefined) {
     throw new FlagError(`--${agentFlag} is a flag of "holdfast agent"`);
   }
-  const settings = await allSettings(line.settings, warn);
+  const read = await allSettings(line.settings, warn);
+  const { settings } = read;
   for (const name of isAgent ? [] : Object.keys(AGENT_FLAGS)) {
     if (settings.delete(name)) warn('option ignored because only "holdfast agent" takes it', name);
   }
-  return { settings, warnings };
+  return { ...read, warnings };
 }
 
 /** Reads the configuration file if there is one. Otherwise merges flags and environment. */
 async function allSettings(
   settings: Settings,
   warn: (message: string, key: string) => void,
-): Promise<Settings> {
+): Promise<Omit<ReadSettings, "warnings">> {
   const path = settings.get("config-file") ?? process.env["ETCD_CONFIG_FILE"] ?? "";
   if (path === "") {
     readEnvironment(process.env, settings, warn);
-    return settings;
+    return { settings };
   }
   let text: string;
   try {
@@ -50,6 +58,7 @@ async function allSettings(
   }
   const { readConfigFile } = await import("./config-file.ts");
   const given = readConfigFile(path, text, warn);
+  const file = { path, isEmpty: given.size === 0 };
   const ignored = [...settings.keys()].filter(
     (name) => name !== "config-file" && name !== "compat",
   );
@@ -58,5 +67,5 @@ async function allSettings(
   const compat = settings.get("compat");
   if (compat !== undefined) given.set("compat", compat);
   applyFileRules(given, warn);
-  return given;
+  return { settings: given, file };
 }
