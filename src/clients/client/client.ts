@@ -27,6 +27,7 @@ import { METHODS } from "./methods.ts";
 import type { RecipeClient } from "./recipe-client.ts";
 import { type Hold, withLock, type WithLockOptions } from "./patterns/hold.ts";
 import { LiveMap, type LiveMapOptions } from "./patterns/live-map.ts";
+import { Releases } from "./releases.ts";
 import { Session, type SessionOptions } from "./session.ts";
 import { Sweepers } from "./sweeper.ts";
 import type { Bytes, CallOptions, Duplex } from "./types.ts";
@@ -158,7 +159,8 @@ export class Client {
       watch: (key: Bytes, watch: FollowOptions = {}) => this.#watch(key, watch),
     };
     this.kv = new Kv(context);
-    this.#patterns = { ...context, kv: this.kv, sweepers: new Sweepers(context, this.kv) };
+    const sweepers = new Sweepers(context, this.kv);
+    this.#patterns = { ...context, kv: this.kv, releases: new Releases(core), sweepers };
     this.cluster = new Cluster(core);
     this.maintenance = new Maintenance(core);
   }

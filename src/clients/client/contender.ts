@@ -8,6 +8,7 @@
  * mod revision. sweeper.ts deletes a key that is created late.
  */
 import { errors } from "#errors";
+import { untilAborted } from "./abort.ts";
 import type { Backoff } from "./backoff.ts";
 import { type Claim, type ClaimEvent, FREE, nextClaim } from "./claim.ts";
 import { cancelled, ClientError, isRefusal } from "./error.ts";
@@ -83,6 +84,12 @@ export class Contender {
     options: WaitOptions & { readonly tryOnly?: boolean | undefined },
   ): Promise<void> {
     const signal = withSession(this.session, options);
+    const release = this.#pendingRelease();
+    if (release !== undefined) {
+      await untilAborted(release, signal).catch(() => {
+        throw failureOf(this.session, cancelled());
+      });
+    }
     this.#record({ kind: "entered" });
     this.#client.sweepers.claimedBy(this.#id, this.session);
     try {
@@ -131,15 +138,28 @@ export class Contender {
     throw new Error("its key was deleted, or its lease revoked");
   }
 
-  /** Deletes the key, unless it has been deleted and created again since it was granted. */
-  async release(): Promise<ResponseHeader> {
+  /**
+   * Deletes the key, unless it has been deleted and created again since it was granted. If the call
+   * fails in an outage, that is done later. `onReleased` is called once the key is gone.
+   */
+  release(onReleased?: () => void): Promise<ResponseHeader> {
     this.#released.abort();
+    const attempt = async (options: UnaryOptions): Promise<ResponseHeader> => {
+      const header = await this.#remove(options);
+      onReleased?.();
+      return header;
+    };
+    return this.#client.releases.run(this.#holdAt(this.revision), attempt, {}, this.session.over);
+  }
+
+  async #remove(options: UnaryOptions): Promise<ResponseHeader> {
     for (;;) {
-      const response = await this.#commit({
+      const txn = {
         compare: [compare.modRevision(this.key, "=", this.#modRevision)],
         success: [op.delete(this.key)],
         failure: [op.get(this.key)],
-      });
+      };
+      const response = await this.#commit(txn, options);
       const found = pairAt(response, 0);
       if (found?.createRevision !== this.revision) {
         this.#record({ kind: "released", createRevision: this.revision });
@@ -147,6 +167,17 @@ export class Contender {
       }
       this.#modRevision = found.modRevision;
     }
+  }
+
+  /** Names one tenure of the key, for `Releases`. */
+  #holdAt(createRevision: number): string {
+    return `${createRevision} ${this.#id}`;
+  }
+
+  /** A key that is still being released must not be adopted, since the release would delete it. */
+  #pendingRelease(): Promise<void> | undefined {
+    const { createRevision } = claimsOf(this.session).get(this.#id) ?? FREE;
+    return this.#client.releases.pending(this.#holdAt(createRevision));
   }
 
   /** Applies `event` to the session's claim on this key. No other code changes a claim. */

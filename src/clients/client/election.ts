@@ -52,7 +52,10 @@ export class Leadership {
     return header;
   }
 
-  /** Steps down. Does nothing if the leadership has already ended. */
+  /**
+   * Steps down. Does nothing if the leadership has already ended. If this rejects because of an
+   * outage, the client steps down once the cluster is back.
+   */
   resign(): Promise<ResponseHeader> {
     return this.#contender.release();
   }

@@ -6,6 +6,7 @@ import { ClientError } from "./error.ts";
 import { KeepAliveHub, type KeepAliveOptions, type LeaseKeeper, RENEW_ONCE } from "./keep-alive.ts";
 import { shown } from "./kv-messages.ts";
 import { METHODS } from "./methods.ts";
+import { Releases } from "./releases.ts";
 import type {
   CallOptions,
   HeaderResponse,
@@ -34,6 +35,8 @@ export class Lease {
   readonly #namespace: Buffer;
   readonly #clock: Clock;
   readonly #hub: KeepAliveHub;
+  /** By lease ID. A revocation is dropped if the program grants or keeps that ID again. */
+  readonly #releases: Releases;
 
   /** @internal Use `Client.lease`. */
   constructor(core: Core, namespace: Key, clock = core.clock) {
@@ -41,6 +44,7 @@ export class Lease {
     this.#core = core;
     this.#namespace = bytesFromLatin1(namespace);
     this.#hub = new KeepAliveHub(core, clock);
+    this.#releases = new Releases(core);
     core.onClose(() => this.#hub.close());
   }
 
@@ -52,6 +56,7 @@ export class Lease {
         new TypeError(`a lease needs a TTL in seconds, not ${shown(ttlSeconds)}`),
       );
     }
+    this.#releases.cancel(String(options.id));
     return this.#core.unary(METHODS.leaseGrant, { ttlSeconds, id: options.id ?? 0n }, options);
   }
 
@@ -66,9 +71,13 @@ export class Lease {
     return this.#hub.keep(granted.id, { ttlSeconds: granted.ttlSeconds }, fromMs);
   }
 
-  /** Revokes the lease and deletes its keys. */
+  /**
+   * Revokes the lease and deletes its keys. If this rejects because of an outage, the client
+   * revokes the lease once the cluster is back.
+   */
   revoke(id: bigint, options: CallOptions = {}): Promise<HeaderResponse> {
-    return this.#core.unary(METHODS.leaseRevoke, { id }, options);
+    const attempt = (call: CallOptions) => this.#core.unary(METHODS.leaseRevoke, { id }, call);
+    return this.#releases.run(String(id), attempt, options);
   }
 
   /** Returns the remaining TTL. With a namespace, only keys inside it are listed. */
@@ -90,6 +99,7 @@ export class Lease {
    * the renewals, the lease is lost when its TTL ends; other leases are not affected.
    */
   keepAlive(id: bigint, options: KeepAliveOptions = {}): LeaseKeeper {
+    this.#releases.cancel(String(id));
     return this.#hub.keep(id, options);
   }
 

@@ -67,10 +67,11 @@ export class Lock {
     return this.#lost;
   }
 
-  /** Releases the lock by deleting its key. The session stays open. */
-  async unlock(): Promise<ResponseHeader> {
-    const header = await this.#contender.release();
-    this.#endTurn();
-    return header;
+  /**
+   * Releases the lock by deleting its key. The session stays open. If this rejects because of an
+   * outage, the client releases the lock once the cluster is back.
+   */
+  unlock(): Promise<ResponseHeader> {
+    return this.#contender.release(this.#endTurn);
   }
 }

@@ -1,7 +1,7 @@
 import { withResolvers } from "#base";
 import { untilAborted } from "./abort.ts";
 import type { Claim } from "./claim.ts";
-import { cancelled } from "./error.ts";
+import { cancelled, isRefusal } from "./error.ts";
 import type { LeaseKeeper } from "./keep-alive.ts";
 import type { Lease } from "./lease.ts";
 import { SESSION_TTL_SECONDS_DEFAULT } from "./limits.ts";
@@ -28,6 +28,8 @@ export class Session {
   readonly #closed = new AbortController();
   /** Locks held or awaited through this session, by key. Each promise resolves on release. */
   readonly #turns = new Map<string, Promise<void>>();
+  /** Whether `close` has failed, so that the next call may find its work done. */
+  #mayBeRevoked = false;
   /** Aborted when the session is lost, closed or orphaned. */
   readonly over: AbortSignal;
 
@@ -59,10 +61,18 @@ export class Session {
     this.#closed.abort();
   }
 
-  /** Revokes the lease, which deletes its keys and releases its locks. */
+  /**
+   * Revokes the lease, which deletes its keys and releases its locks. If this rejects because of an
+   * outage, the client revokes the lease once the cluster is back.
+   */
   async close(options: CallOptions = {}): Promise<void> {
     this.orphan();
-    await this.#leases.revoke(this.lease, options);
+    await this.#leases.revoke(this.lease, options).catch((error: unknown) => {
+      const isGone = isRefusal(error, "LeaseNotFound");
+      if (isGone && this.#mayBeRevoked) return;
+      this.#mayBeRevoked = !isGone;
+      throw error;
+    });
   }
 
   /** @internal Whether the lock with this key is held or awaited through this session. */

@@ -53,6 +53,30 @@ export const CLIENT_LIBRARY: readonly Mutant[] = [
     trial: PATTERNS,
   },
   {
+    name: "client-failed-unlock-stays-held",
+    story: "Holdfast 0.7: a lock whose unlock timed out was held for as long as its session lived.",
+    patches: [
+      {
+        file: `${CLIENT}/releases.ts`,
+        search: "if (!this.#pending.has(name)) {",
+        replace: "if (!this.#pending.has(name) && until === undefined) {",
+      },
+    ],
+    trial: PATTERNS,
+  },
+  {
+    name: "client-failed-revoke-keeps-lease",
+    story: "Holdfast 0.7: a lease whose revocation timed out kept its keys for another TTL.",
+    patches: [
+      {
+        file: `${CLIENT}/releases.ts`,
+        search: "if (!this.#pending.has(name)) {",
+        replace: "if (!this.#pending.has(name) && until !== undefined) {",
+      },
+    ],
+    trial: PATTERNS,
+  },
+  {
     name: "client-outdated-token-is-final",
     story: "Holdfast 0.4: changes to other users outdated a few tokens in a row, and ended `lead`.",
     patches: [

@@ -140,7 +140,7 @@ export class GuardMonitor {
 
   /**
    * Removes the registration and releases the lock. Call it only after the work has stopped.
-   * Resolves to false if the lease could not be revoked, in which case it is left to expire.
+   * Resolves to false if the lease could not be revoked yet. The client goes on trying.
    */
   async close(): Promise<boolean> {
     this.#isClosed = true;

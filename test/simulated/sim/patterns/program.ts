@@ -93,6 +93,7 @@ export class Program {
       () => this.#move(),
       () => this.#expire(),
       () => this.#withLock(),
+      () => this.#lease(),
       () => this.#lock(this.#session as Session),
     ];
     await Promise.all(
@@ -212,13 +213,31 @@ export class Program {
     await this.#call(() => this.client.withLock("lock", work, options));
   }
 
+  /** Gives up only once, whatever the result: the library must finish that. */
   async #lock(session: Session): Promise<void> {
     const name = `queues/${Math.floor(this.#cluster.nowMs / LOCK_NAME_MS)}`;
     await this.#call(async () => {
       // Always with a limit, since a stray key would make it wait for ever.
-      const lock = await this.client.lock(name, session, { signal: this.#abortWithin(10_000) });
-      await this.#hold(name, { signal: lock.lost, token: lock.revision }, 2);
-      while ((await this.#call(() => lock.unlock())) !== "applied") await this.#rest(100);
+      const options = { signal: this.#abortWithin(10_000) };
+      const held = this.#prng.chance(0.5)
+        ? await this.client.lock(name, session, options)
+        : await this.client.election(name).campaign(session, this.name, options);
+      await this.#hold(name, { signal: held.lost, token: held.revision }, 2);
+      await ("unlock" in held ? held.unlock() : held.resign());
+    });
+  }
+
+  /** Like `#lock`, for the two ways to give up a lease. */
+  async #lease(): Promise<void> {
+    const { kv, lease } = this.client;
+    await this.#call(async () => {
+      const session = await this.client.session({ ttlSeconds: LASTING_SECONDS });
+      await this.#call(() => kv.put(`leased/${session.lease}`, "", { lease: session.lease }));
+      await this.#rest(1_000);
+      const { timeoutMs } = this.#limits();
+      if (this.#prng.chance(0.5)) return await session.close({ timeoutMs });
+      session.orphan();
+      await lease.revoke(session.lease, { timeoutMs });
     });
   }
 

@@ -127,6 +127,8 @@ export class PatternTraffic {
 
     const strays = [...under("queues/"), ...under("lock/")].map(({ key }) => key);
     expect(strays.length === 0, "no lock is held by nobody", `${strays.join(", ")} is left`);
+    const leased = under("leased/").map(({ key }) => key);
+    expect(leased.length === 0, "a lease that was given up ends", `${leased.join(", ")} is left`);
     const leaders = this.#programs.filter(({ isLeading }) => isLeading).length;
     const candidates = under("leader/").length;
     const counts = `${leaders} leaders among ${candidates} candidates`;
