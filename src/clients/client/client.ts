@@ -24,6 +24,7 @@ import { Lock, type LockOptions } from "./lock.ts";
 import { Maintenance, MemberClient } from "./maintenance.ts";
 import type { StreamMethod, UnaryMethod } from "./method.ts";
 import { METHODS } from "./methods.ts";
+import { CLIENT, KEEPALIVE, TLS, WATCH } from "./option-rules.ts";
 import type { RecipeClient } from "./recipe-client.ts";
 import { type Hold, withLock, type WithLockOptions } from "./patterns/hold.ts";
 import { LiveMap, type LiveMapOptions } from "./patterns/live-map.ts";
@@ -225,6 +226,7 @@ export class Client {
   }
 
   #watch(key: Bytes, options: FollowOptions, namespace = this.#namespace): Subscription {
+    WATCH.check(options);
     const hub = this.#hubOf({
       requireLeader: options.requireLeader ?? true,
       endpoint: options.endpoint,
@@ -345,6 +347,9 @@ export class Client {
 function coreOf(options: ClientOptions, io: ClientSeams): Core {
   const { clock, timers } = io;
   const { keepalive, user } = options;
+  CLIENT.check(options);
+  KEEPALIVE.check(keepalive ?? {});
+  TLS.check(options.tls ?? {});
   let prng: Prng | undefined;
   /**
    * Returns a random integer below `count`. The generator is seeded lazily, so that a short command

@@ -1,5 +1,6 @@
 import type { Core } from "./core.ts";
 import { METHODS } from "./methods.ts";
+import { MEMBER_ADD, MEMBER_LIST } from "./option-rules.ts";
 import type { CallOptions, MemberAddResponse, MemberListResponse } from "./types.ts";
 
 /** Options of {@link Cluster.memberList}. */
@@ -20,7 +21,7 @@ export class Cluster {
   /** Lists the members, including learners. */
   memberList(options: MemberListOptions = {}): Promise<MemberListResponse> {
     const linearizable = options.linearizable ?? true;
-    return this.#core.unary(METHODS.memberList, { linearizable }, options);
+    return this.#core.unary(METHODS.memberList, { linearizable }, options, MEMBER_LIST);
   }
 
   /** Adds a member, which you then start. With `isLearner`, it does not vote until promoted. */
@@ -32,7 +33,7 @@ export class Cluster {
     } = {},
   ): Promise<MemberAddResponse> {
     const isLearner = options.isLearner ?? false;
-    return this.#core.unary(METHODS.memberAdd, { peerUrls, isLearner }, options);
+    return this.#core.unary(METHODS.memberAdd, { peerUrls, isLearner }, options, MEMBER_ADD);
   }
 
   /** Removes a member from the cluster permanently. */

@@ -12,6 +12,8 @@ import { checkTimeout } from "./kv-messages.ts";
 import { LOGINS_MAX, QUOTA_WAIT_MS_MAX } from "./limits.ts";
 import type { StreamMethod, UnaryMethod } from "./method.ts";
 import { METHODS } from "./methods.ts";
+import type { OptionCheck } from "./option-check.ts";
+import { CALL } from "./option-rules.ts";
 import { type DuplexCall, StreamOpener, type StreamOptions } from "./duplex.ts";
 import type { CallOptions } from "./types.ts";
 import { UnaryCall, type UnaryOptions } from "./unary-call.ts";
@@ -41,8 +43,15 @@ export class Core implements CallContext {
     this.#setToken(options.token);
   }
 
-  unary<Q, R>(method: UnaryMethod<Q, R>, request: Q, options: UnaryOptions = {}): Promise<R> {
+  /** `valid` checks the options, for a method that has options of its own. */
+  unary<Q, R>(
+    method: UnaryMethod<Q, R>,
+    request: Q,
+    options: UnaryOptions = {},
+    valid: OptionCheck = CALL,
+  ): Promise<R> {
     return new Promise((resolve, reject) => {
+      valid.check(options);
       checkTimeout(options.timeoutMs ?? this.options.timeoutMs);
       const bytes = method.encode(request);
       new UnaryCall(this, method, bytes, options, resolve, reject).start();
@@ -54,18 +63,20 @@ export class Core implements CallContext {
     method: UnaryMethod<Q, R>,
     request: Q,
     options: CallOptions,
+    valid?: OptionCheck,
   ): Promise<R & { readonly incarnation: string | undefined }> {
     let incarnation: string | undefined;
     const onIncarnation = (value: string): void => {
       incarnation = value;
     };
-    const response = await this.unary(method, request, { ...options, onIncarnation });
+    const response = await this.unary(method, request, { ...options, onIncarnation }, valid);
     return { ...response, incarnation };
   }
 
   /** Opens a stream once an endpoint is connected. */
   stream<Q, R>(method: StreamMethod<Q, R>, options: StreamOptions = {}): Promise<DuplexCall<Q, R>> {
     return new Promise((resolve, reject) => {
+      CALL.check(options);
       checkTimeout(options.timeoutMs);
       new StreamOpener(this, method, options, resolve, reject).start();
     });

@@ -1,6 +1,7 @@
 import { Contender, OLDEST, queuePrefix, refusal, type WaitOptions } from "./contender.ts";
 import { isTransient } from "./error-table.ts";
 import { isRevisionGone } from "./cluster-reset.ts";
+import { WAIT } from "./option-rules.ts";
 import type { RecipeClient } from "./recipe-client.ts";
 import { type Hold, lead, type LeadOptions } from "./patterns/hold.ts";
 import type { Session } from "./session.ts";
@@ -84,6 +85,7 @@ export class Election {
 
   /** Enters the election with `value`, and resolves once elected. A session is one candidate. */
   async campaign(session: Session, value: Bytes, options: WaitOptions = {}): Promise<Leadership> {
+    WAIT.check(options);
     const contender = new Contender(this.#client, session, this.#name);
     await contender.acquire(value, { signal: options.signal });
     return new Leadership(this.#client, contender);

@@ -11,6 +11,7 @@ import {
   valueOf,
 } from "./kv-messages.ts";
 import { METHODS, STREAMS } from "./methods.ts";
+import { COMMIT, COMPACT, DELETE, GET, PUT } from "./option-rules.ts";
 import type { PatternContext } from "./patterns/context.ts";
 import { putExpiring } from "./patterns/expiring-put.ts";
 import { Counters } from "./patterns/increment.ts";
@@ -70,8 +71,8 @@ export class Kv {
   get(key: Bytes, options: GetOptions = {}): Promise<RangeResponse> {
     const request = rangeRequestOf(key, options, this.#namespace);
     const { range } = this.#methods;
-    if (options.withIncarnation !== true) return this.#core.unary(range, request, options);
-    return this.#core.unaryWithIncarnation(range, request, options);
+    if (options.withIncarnation !== true) return this.#core.unary(range, request, options, GET);
+    return this.#core.unaryWithIncarnation(range, request, options, GET);
   }
 
   /**
@@ -80,6 +81,7 @@ export class Kv {
    * Without `timeoutMs` there is no timeout, and the call fails fast if no server can be reached.
    */
   async getStream(key: Bytes, options: GetOptions = {}): Promise<RangeResponse> {
+    GET.check(options);
     const request = rangeRequestOf(key, options, this.#namespace);
     const stream = await this.#core.ask(STREAMS.rangeStream, request, options);
     try {
@@ -100,13 +102,13 @@ export class Kv {
       return putExpiring(this.#context, name, options, (leased) => this.put(name, bytes, leased));
     }
     const request = putRequestOf(key, value, options, this.#namespace);
-    return this.#core.unary(this.#methods.put, request, options);
+    return this.#core.unary(this.#methods.put, request, options, PUT);
   }
 
   /** Deletes a key or a range of keys. A missing key is not an error. */
   delete(key: Bytes, options: DeleteOptions = {}): Promise<DeleteResponse> {
     const request = deleteRequestOf(key, options, this.#namespace);
-    return this.#core.unary(this.#methods.deleteRange, request, options);
+    return this.#core.unary(this.#methods.deleteRange, request, options, DELETE);
   }
 
   /**
@@ -159,7 +161,7 @@ export class Kv {
   /** Discards the history before `revision`. */
   compact(revision: number, options: CompactOptions = {}): Promise<HeaderResponse> {
     const request = { revision, physical: options.physical ?? false };
-    return this.#core.unary(METHODS.compact, request, options);
+    return this.#core.unary(METHODS.compact, request, options, COMPACT);
   }
 
   /** Returns a transaction builder, initialized from `parts` if given. */
@@ -176,7 +178,7 @@ export class Kv {
   commit(parts: TxnParts, options: IncarnationOptions = {}): Promise<TxnResponse> {
     const request = txnRequestOf(parts, this.#namespace);
     const { txn } = this.#methods;
-    if (options.withIncarnation !== true) return this.#core.unary(txn, request, options);
-    return this.#core.unaryWithIncarnation(txn, request, options);
+    if (options.withIncarnation !== true) return this.#core.unary(txn, request, options, COMMIT);
+    return this.#core.unaryWithIncarnation(txn, request, options, COMMIT);
   }
 }

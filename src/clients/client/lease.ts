@@ -6,6 +6,7 @@ import { ClientError } from "./error.ts";
 import { KeepAliveHub, type KeepAliveOptions, type LeaseKeeper, RENEW_ONCE } from "./keep-alive.ts";
 import { shown } from "./kv-messages.ts";
 import { METHODS } from "./methods.ts";
+import { GRANT, KEEP_ALIVE, TIME_TO_LIVE } from "./option-rules.ts";
 import { Releases } from "./releases.ts";
 import type {
   CallOptions,
@@ -57,7 +58,12 @@ export class Lease {
       );
     }
     this.#releases.cancel(String(options.id));
-    return this.#core.unary(METHODS.leaseGrant, { ttlSeconds, id: options.id ?? 0n }, options);
+    return this.#core.unary(
+      METHODS.leaseGrant,
+      { ttlSeconds, id: options.id ?? 0n },
+      options,
+      GRANT,
+    );
   }
 
   /** Grants a lease and renews it from then on, as `keepAlive` does. */
@@ -83,7 +89,12 @@ export class Lease {
   /** Returns the remaining TTL. With a namespace, only keys inside it are listed. */
   async timeToLive(id: bigint, options: TimeToLiveOptions = {}): Promise<LeaseTimeToLiveResponse> {
     const request = { id, keys: options.keys ?? false };
-    const response = await this.#core.unary(METHODS.leaseTimeToLive, request, options);
+    const response = await this.#core.unary(
+      METHODS.leaseTimeToLive,
+      request,
+      options,
+      TIME_TO_LIVE,
+    );
     const strip = this.#namespace.length;
     const keys = response.keys.filter((key) => key.subarray(0, strip).equals(this.#namespace));
     return { ...response, keys: keys.map((key) => key.subarray(strip)) };
@@ -99,6 +110,7 @@ export class Lease {
    * the renewals, the lease is lost when its TTL ends; other leases are not affected.
    */
   keepAlive(id: bigint, options: KeepAliveOptions = {}): LeaseKeeper {
+    KEEP_ALIVE.check(options);
     this.#releases.cancel(String(id));
     return this.#hub.keep(id, options);
   }

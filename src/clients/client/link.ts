@@ -15,6 +15,8 @@ import {
 } from "./limits.ts";
 import { SendQueue } from "./send-queue.ts";
 
+const TLS_HINT = " (if that port uses TLS, use https://)";
+
 export interface Keepalive {
   readonly timeMs: number;
   readonly timeoutMs: number;
@@ -211,7 +213,12 @@ export class Link {
   #lost(attempt: AbortController, client: GrpcClient, reason: string, code?: string): void {
     this.#draining.delete(client);
     if (this.client === client) this.#reconnect();
-    else this.#fail(attempt, reason, code);
+    else this.#fail(attempt, reason + (this.#mayBeTls(code) ? TLS_HINT : ""), code);
+  }
+
+  /** A TLS port closes a plaintext connection without a response. */
+  #mayBeTls(code: string | undefined): boolean {
+    return code === "EOF" && partsOf(this.endpoint).scheme === "http";
   }
 
   /** Reconnects at once if the lost connection had been stable, otherwise after a backoff. */

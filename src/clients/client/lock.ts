@@ -1,4 +1,5 @@
 import { Contender, failureOf, refusal, type WaitOptions, withSession } from "./contender.ts";
+import { LOCK } from "./option-rules.ts";
 import type { RecipeClient } from "./recipe-client.ts";
 import type { Session } from "./session.ts";
 import type { Bytes, ResponseHeader } from "./types.ts";
@@ -32,6 +33,7 @@ export class Lock {
     name: Bytes,
     options: LockOptions,
   ): Promise<Lock> {
+    LOCK.check(options);
     const contender = new Contender(client, session, name);
     const signal = withSession(session, options);
     if (options.tryOnly === true && session.isTaken(contender.key)) throw refusal("Locked");

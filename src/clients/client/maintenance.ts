@@ -1,5 +1,6 @@
 import { AlarmAction } from "#wire";
 import type { Core } from "./core.ts";
+import { shown } from "./kv-messages.ts";
 import { ALARM_NUMBERS, METHODS, STREAMS } from "./methods.ts";
 import type {
   AlarmKind,
@@ -16,6 +17,13 @@ import type {
 } from "./types.ts";
 
 const DOWNGRADE_ACTIONS = { validate: 0, enable: 1, cancel: 2 } as const;
+
+/** Throws for an unknown name, which would be sent as 0 and so mean something else. */
+function numberOf<N extends string>(numbers: Record<N, number>, name: N, what: string): number {
+  if (Object.hasOwn(numbers, name)) return numbers[name];
+  const names = Object.keys(numbers).join('", "');
+  throw new TypeError(`${what} must be one of "${names}", not ${shown(name)}`);
+}
 
 /**
  * Removes the default timeout, for calls that may take long. Such a call fails if it cannot
@@ -50,24 +58,24 @@ export class Maintenance {
     return this.#alarm(AlarmAction.DEACTIVATE, memberId, kind, options);
   }
 
-  #alarm(
+  async #alarm(
     action: number,
     memberId: bigint,
     kind: AlarmKind,
     options: CallOptions,
   ): Promise<AlarmResponse> {
-    const request = { action, memberId, alarm: ALARM_NUMBERS[kind] };
-    return this.#core.unary(METHODS.alarm, request, options);
+    const request = { action, memberId, alarm: numberOf(ALARM_NUMBERS, kind, "the alarm") };
+    return await this.#core.unary(METHODS.alarm, request, options);
   }
 
   /** Validates, enables or cancels a downgrade to `version`, given as "X.Y". */
-  downgrade(
+  async downgrade(
     action: "validate" | "enable" | "cancel",
     version: string,
     options: CallOptions = {},
   ): Promise<DowngradeResponse> {
-    const request = { action: DOWNGRADE_ACTIONS[action], version };
-    return this.#core.unary(METHODS.downgrade, request, options);
+    const request = { action: numberOf(DOWNGRADE_ACTIONS, action, "the action"), version };
+    return await this.#core.unary(METHODS.downgrade, request, options);
   }
 }
 

@@ -107,3 +107,10 @@ test("connect: a malformed endpoint → refused at once, by its name", async () 
   assert.throws(() => connect({ endpoints: undefined as never }), /string or an array/);
   for (const endpoints of [[], ""]) assert.throws(() => connect({ endpoints }), /at least one/);
 });
+
+test("connect: http:// to a port that closes the connection, as a TLS port does → suggests https://", async () => {
+  await using server = createServer((socket) => socket.destroy());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  using client = connect({ endpoints: `127.0.0.1:${(server.address() as AddressInfo).port}` });
+  await assert.rejects(client.kv.get("k", { failFast: true }), /uses TLS, use https:/);
+});

@@ -16,7 +16,7 @@ import { Client, type ClientOptions, type ClientSeams, type TlsOptions } from ".
  * Creates a client of the cluster at `options.endpoints`. Nothing is sent before the first call.
  * Call `close` when done, since open connections keep the process alive.
  *
- * @throws TypeError if an endpoint is malformed.
+ * @throws TypeError if an endpoint or an option is malformed.
  */
 export function connect(options: ClientOptions): Client {
   const currentTls = tlsSourceOf(options.tls ?? {});
@@ -31,7 +31,22 @@ export function connect(options: ClientOptions): Client {
     open: async (endpoint, timeoutMs, signal) =>
       await openConnection(endpoint, { tls: await currentTls(), timeoutMs, signal }),
   };
-  return new Client(options, io);
+  const client = new Client(options, io);
+  if (client.endpoints.some((url) => /^\w+s:/.test(url))) refuseFileNames(options.tls ?? {});
+  return client;
+}
+
+/** OpenSSL would report "no start line" for a certificate or key, and ignore such a CA. */
+function refuseFileNames(tls: TlsOptions): void {
+  for (const name of ["ca", "cert", "key"] as const) {
+    const text = tls[name];
+    if (typeof text !== "string" || text === "" || text.includes("-----BEGIN ")) continue;
+    if (name === "ca" && tls.insecureSkipVerify === true) continue;
+    // The text is not shown, since it may be a private key in another format.
+    throw new TypeError(
+      `tls.${name} must be PEM text; for a file, pass its contents, not its name`,
+    );
+  }
 }
 
 type SocketTls = NonNullable<ConnectOptions["tls"]>;
@@ -41,7 +56,10 @@ function tlsSourceOf(options: TlsOptions): () => Promise<SocketTls> {
   let last: TlsOptions | undefined;
   return async () => {
     const credentials = await options.credentials?.();
-    if (credentials !== last) tls = tlsOf({ ...options, ...credentials });
+    if (credentials !== last) {
+      refuseFileNames(credentials ?? {});
+      tls = tlsOf({ ...options, ...credentials });
+    }
     last = credentials;
     return tls;
   };

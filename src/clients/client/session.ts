@@ -5,6 +5,7 @@ import { cancelled, isRefusal } from "./error.ts";
 import type { LeaseKeeper } from "./keep-alive.ts";
 import type { Lease } from "./lease.ts";
 import { SESSION_TTL_SECONDS_DEFAULT } from "./limits.ts";
+import { SESSION } from "./option-rules.ts";
 import type { CallOptions } from "./types.ts";
 
 /** Options of {@link Client.session}. */
@@ -44,6 +45,7 @@ export class Session {
 
   /** @internal Use `Client.session`. */
   static async open(leases: Lease, options: SessionOptions): Promise<Session> {
+    SESSION.check(options);
     if (options.lease !== undefined)
       return new Session(leases, leases.keepAlive(options.lease), true);
     const { ttlSeconds = SESSION_TTL_SECONDS_DEFAULT, signal, timeoutMs } = options;

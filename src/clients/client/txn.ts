@@ -10,7 +10,15 @@ import {
   type RequestOp,
   type TxnRequest,
 } from "#wire";
-import { deleteRequestOf, putRequestOf, rangeRequestOf, spanOf, valueOf } from "./kv-messages.ts";
+import {
+  deleteRequestOf,
+  putRequestOf,
+  rangeRequestOf,
+  shown,
+  spanOf,
+  valueOf,
+} from "./kv-messages.ts";
+import { DELETE, GET, NUMBER, PUT, SPAN } from "./option-rules.ts";
 import type {
   Bytes,
   CallOptions,
@@ -110,27 +118,36 @@ const TARGETS = {
 
 export function txnRequestOf(parts: TxnParts, namespace: Key): TxnRequest {
   return {
-    compare: parts.compare.map(({ key, span, relation, operand }) => ({
-      ...spanOf(key, span, namespace),
-      result: resultOf(relation),
-      target: TARGETS[operand.kind],
-      operand,
-    })),
+    compare: parts.compare.map((part) => compareOf(part, namespace)),
     success: parts.success.map((part) => requestOpOf(part, namespace)),
     failure: parts.failure.map((part) => requestOpOf(part, namespace)),
   };
 }
 
+function compareOf({ key, span, relation, operand }: Compare, namespace: Key): WireCompare {
+  SPAN.check(span);
+  const { kind, value } = operand;
+  // Null has always counted as 0. Undefined would be sent as the smallest integer.
+  if (kind !== "value" && kind !== "lease" && value !== null && !NUMBER.accepts(value)) {
+    throw new TypeError(`compare.${kind} takes a number, not ${shown(value)}`);
+  }
+  const target = TARGETS[kind];
+  return { ...spanOf(key, span, namespace), result: resultOf(relation), target, operand };
+}
+
 function requestOpOf(part: Op, namespace: Key): RequestOp {
   switch (part.kind) {
     case "get":
+      GET.check(part.get);
       return { kind: "range", range: rangeRequestOf(part.key, part.get, namespace) };
     case "put":
+      PUT.check(part.put);
       if ("ttlSeconds" in part.put && part.put.ttlSeconds !== undefined) {
         throw new TypeError("a put in a transaction takes no ttlSeconds: give it a lease");
       }
       return { kind: "put", put: putRequestOf(part.key, part.value, part.put, namespace) };
     case "delete": {
+      DELETE.check(part.request);
       const deleteRange = deleteRequestOf(part.key, part.request, namespace);
       return { kind: "deleteRange", deleteRange };
     }

@@ -3,6 +3,7 @@ import { withResolvers } from "#base";
 import type { Timer } from "#io";
 import { checkedOnRead, offAbort, onAbort } from "../abort.ts";
 import { shareAcrossCopies } from "../error.ts";
+import { GUARD, GUARD_CONDITION } from "../option-rules.ts";
 import { sameValues, validateConditions } from "./conditions.ts";
 import { GuardMonitor } from "./monitor.ts";
 import { REGISTRY_PREFIX_DEFAULT } from "./registry.ts";
@@ -239,6 +240,8 @@ export class Guard {
 }
 
 function monitorOptionsOf(options: GuardOptions, namespace: string): MonitorOptions {
+  GUARD.check(options);
+  for (const condition of options.conditions ?? []) GUARD_CONDITION.check(condition);
   const { key, equals, method = "quorum", onChange = "abort" } = options;
   const { maxStaleMs = MAX_STALE_MS_DEFAULT, graceMs = GRACE_MS_DEFAULT } = options;
   const isPrefix = options.prefix === true;

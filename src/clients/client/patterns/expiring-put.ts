@@ -8,6 +8,7 @@ import { waitAtMost } from "#io";
 import { isRefusal } from "../error.ts";
 import { isTransient } from "../error-table.ts";
 import { checkTimeout, keyOf, shown } from "../kv-messages.ts";
+import { PUT } from "../option-rules.ts";
 import { CLEANUP_MS_MAX, REVOKE_RETRY_MS_MAX, TIMEOUT_MS_DEFAULT } from "../limits.ts";
 import { METHODS } from "../methods.ts";
 import type { Bytes, CallOptions, PutOptions, PutResponse } from "../types.ts";
@@ -38,6 +39,7 @@ export async function putExpiring(
   { ttlSeconds = 0, ...options }: PutOptions,
   put: (options: PutOptions) => Promise<PutResponse>,
 ): Promise<PutResponse> {
+  PUT.check(options);
   checkTtl(ttlSeconds);
   checkTimeout(options.timeoutMs);
   if ((options.lease ?? 0n) !== 0n || options.ignoreLease === true) {

@@ -10,6 +10,7 @@ import { ClusterResetError } from "../cluster-reset.ts";
 import { leftMsOf, type LeaseKeeper, tickMsFor } from "../keep-alive.ts";
 import { valueOf } from "../kv-messages.ts";
 import { CLEANUP_MS_MAX, HOLD_MARGIN_TICKS, HOLD_TTL_SECONDS_DEFAULT } from "../limits.ts";
+import { LEAD, WITH_LOCK } from "../option-rules.ts";
 import { Session } from "../session.ts";
 import { type Compare, compare } from "../txn.ts";
 import type { Bytes, KeyValue } from "../types.ts";
@@ -203,6 +204,7 @@ export async function withLock<T>(
   work: Work<T>,
   options: WithLockOptions,
 ): Promise<T> {
+  WITH_LOCK.check(options);
   const { core } = context;
   const scope = scopeOf(core, options.signal);
   const { signal } = scope;
@@ -226,10 +228,12 @@ export async function lead(
   name: Bytes,
   value: Bytes,
   work: Work<unknown>,
-  { ttlSeconds, onError, signal: given }: LeadOptions,
+  options: LeadOptions,
 ): Promise<void> {
+  LEAD.check(options);
+  const { ttlSeconds, onError } = options;
   const { core } = context;
-  const scope = scopeOf(core, given);
+  const scope = scopeOf(core, options.signal);
   const { signal } = scope;
   const backoff = core.backoff();
   try {

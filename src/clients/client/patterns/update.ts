@@ -12,6 +12,7 @@ import { backoffMs, sleep } from "#io";
 import { untilAborted } from "../abort.ts";
 import { ClientError, deadlineExceeded } from "../error.ts";
 import { checkTimeout, keyOf, valueOf } from "../kv-messages.ts";
+import { UPDATE } from "../option-rules.ts";
 import { CONFLICT_MS_MAX, CONFLICT_MS_MIN } from "../limits.ts";
 import { compare, type Op, op, type TxnParts } from "../txn.ts";
 import type {
@@ -222,6 +223,7 @@ function isAnchor({ before, after }: Step): boolean {
 }
 
 export function checkOptions(options: UpdateOptions): void {
+  UPDATE.check(options);
   checkTimeout(options.timeoutMs);
   if ((options as PutOptions).ttlSeconds === undefined) return;
   throw new TypeError("an update takes no ttlSeconds: give it a lease, or put the key with a TTL");
