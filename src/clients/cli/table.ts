@@ -1,7 +1,16 @@
-/** Tabular output: etcdctl's framed tables, and plain aligned columns. */
+/**
+ * Tabular output: etcdctl's framed tables, and plain aligned columns. Control characters in cells
+ * are escaped, so that a key or name cannot forge a row or control the terminal.
+ */
+import { printable } from "#base";
+
+type Rows = readonly (readonly string[])[];
+
+const printableRows = (rows: Rows): Rows => rows.map((row) => row.map(printable));
 
 /** Left-aligned columns, two spaces apart. Every line ends with a newline. */
-export function columns(rows: readonly (readonly string[])[]): string {
+export function columns(given: Rows): string {
+  const rows = printableRows(given);
   const width = (column: number): number =>
     rows.reduce((most, row) => Math.max(most, lengthOf(row[column] ?? "")), 0);
   const widths = (rows[0] ?? []).map((_, column) => width(column));
@@ -11,12 +20,13 @@ export function columns(rows: readonly (readonly string[])[]): string {
 }
 
 /** Formats `rows` as `columns` does, and returns the lines followed by an empty line. */
-export function columnBlock(rows: readonly (readonly string[])[]): string[] {
+export function columnBlock(rows: Rows): string[] {
   return [...columns(rows).trimEnd().split("\n"), ""];
 }
 
 /** A framed table. The header is shown in capitals, `_` as a space. Ends with a newline. */
-export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
+export function table(header: readonly string[], given: Rows): string {
+  const rows = printableRows(given);
   const names = header.map((name) => name.replaceAll("_", " ").toUpperCase());
   const widths = names.map((name, column) =>
     Math.max(name.length, ...rows.map((row) => lengthOf(row[column] ?? ""))),

@@ -15,7 +15,7 @@ export function hostRow(host: HostStatus): string[] {
   const lag = lagSeconds === undefined ? host.lag : `${lagSeconds}s`;
   const drained = memberId === undefined ? "drained" : `${role} (draining)`;
   const cells = [name, zone, isDrained ? drained : role, health, version, lag, memberId, peerUrls];
-  return cells.map((cell) => printable(String(cell ?? "")) || "-");
+  return cells.map((cell) => String(cell ?? "") || "-");
 }
 
 export function planLine({ plan }: FleetStatus): string {
