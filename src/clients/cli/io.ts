@@ -18,8 +18,11 @@ export interface CliIo extends CliOutput {
   readonly rows: number;
   /** Whether stdin is a terminal, so that a person can answer a question. */
   readonly isInteractive?: boolean;
-  /** Reads all of stdin as raw bytes, which `userText` can decode. Rejects if the read fails. */
-  readStdin(): Promise<Buffer>;
+  /**
+   * Reads all of stdin as raw bytes, which `userText` can decode. Rejects if the read fails, or as
+   * soon as there are more than `bytesMax`, by default 16 MiB.
+   */
+  readStdin(bytesMax?: number): Promise<Buffer>;
   /** The lines of stdin, decoded by `userLines`. */
   stdinLines(): AsyncIterable<string>;
   /** Prompts for a password at the terminal, without echoing it. */

@@ -46,3 +46,17 @@ test("readPassword: reads a line with a Windows BOM and CRLF, and leaves the res
     assert.deepEqual(JSON.parse(output.toString()), ["plüm tree", "put a b\n"]);
   }
 });
+
+test("stdin: input without an end → each way to read it stops at its limit", () => {
+  for (const read of [
+    "io.readStdin(100)",
+    'io.readPassword("")',
+    "Array.fromAsync(io.stdinLines())",
+  ]) {
+    const program = `
+      const io = (await import(${JSON.stringify(import.meta.resolve("./process-io.ts"))})).processIo();
+      await ${read}.catch((error) => io.stdout(error.message));`;
+    const words = ["-c", `tr '\\0' x </dev/zero | "$@"`, "sh", process.execPath, "-e", program];
+    assert.match(String(execFileSync("sh", words)), /too (large|long)/, read);
+  }
+});

@@ -9,6 +9,7 @@ const STDIN = 0;
 const STDOUT = 1;
 const STDERR = 2;
 const LINE_BYTES_MAX = 16 * 1024 * 1024;
+const PASSWORD_BYTES_MAX = 64 * 1024;
 
 export function processIo(): CliIo {
   return {
@@ -57,10 +58,19 @@ const SIGPIPE_EXIT = 141;
 /** The exit code when output cannot be written. */
 const WRITE_EXIT = 6;
 
-async function readStdin(): Promise<Buffer> {
+async function readStdin(bytesMax = LINE_BYTES_MAX): Promise<Buffer> {
   const chunks: Buffer[] = [];
-  for await (const chunk of process.stdin) chunks.push(chunk as Buffer);
+  let bytes = 0;
+  for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) throw tooLarge(bytesMax);
+    chunks.push(chunk);
+  }
   return Buffer.concat(chunks);
+}
+
+function tooLarge(bytesMax: number): Error {
+  return new RangeError(`the input on stdin is too large: the limit is ${bytesMax} bytes`);
 }
 
 /** Prompts for a password. If stdin is not a terminal, reads its first line instead. */
@@ -112,7 +122,10 @@ function firstLine(): string {
   const decoder = new UserTextDecoder("the password on stdin");
   const one = Buffer.alloc(1);
   let line = "";
-  while (!line.endsWith("\n") && readByte(one) === 1) line += decoder.push(one);
+  for (let last = ""; !last.endsWith("\n") && readByte(one) === 1; line += last) {
+    if (line.length > PASSWORD_BYTES_MAX) throw tooLarge(PASSWORD_BYTES_MAX);
+    last = decoder.push(one);
+  }
   return (line + decoder.end()).replace(/\r?\n?$/, "");
 }
 

@@ -2,6 +2,7 @@
 import type { PutRequest } from "#client";
 import { badArgs, type Flags, parseInt64, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
+import type { Context } from "../context.ts";
 import { printPut } from "../print/kv.ts";
 
 /** Shared by the `put` command and the `put` operation of `txn`. */
@@ -27,13 +28,16 @@ export const put: Command = {
   run: async (context, args, flags) => {
     const [key, given] = args;
     const request = putRequest(args, flags);
-    const value = flags.on("ignore-value") ? "" : (given ?? (await valueFromStdin(context.io)));
+    const value = flags.on("ignore-value") ? "" : (given ?? (await valueFromStdin(context)));
     const client = await context.client();
     const { timeoutMs } = context;
     const answer = await client.kv.put(key as string, value, { ...request, timeoutMs });
     context.print(printPut(answer, context));
   },
 };
+
+/** What a `--max-request-bytes` of 0 means. */
+const REQUEST_BYTES_DEFAULT = 2 * 1024 * 1024;
 
 const WHAT_IT_NEEDS = "put command needs 1 argument and input from stdin or 2 arguments";
 
@@ -56,8 +60,10 @@ export function valueOfTxnPut(args: readonly string[], request: PutRequest): str
   return value;
 }
 
-async function valueFromStdin(io: { readStdin(): Promise<Buffer> }): Promise<Buffer> {
-  const value = await io.readStdin();
+async function valueFromStdin(context: Context): Promise<Buffer> {
+  context.settle();
+  const bytesMax = context.flags.count("max-request-bytes") || REQUEST_BYTES_DEFAULT;
+  const value = await context.io.readStdin(bytesMax);
   if (value.length === 0) throw badArgs(WHAT_IT_NEEDS);
   return value;
 }
