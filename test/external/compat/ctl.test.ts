@@ -61,7 +61,9 @@ function lessUsage(result: CommandResult): CommandResult {
 }
 
 function lessHint(result: CtlResult): CtlResult {
-  const stderr = result.stderr.replace(/(?:^Usage:\n {2}.*\n)?^Run 'etcdctl.*\n/m, "");
+  const stderr = result.stderr
+    .replace(/(?:^Usage:\n {2}.*\n)?^Run 'etcdctl.*\n/m, "")
+    .replace(/(?<=^Error: EOF): a blank line must follow .*/, "");
   return { ...result, stderr };
 }
 
@@ -277,6 +279,15 @@ describe("ctl: the same output as etcdctl", { skip, concurrency: false }, () => 
       await bothWrite({ args: ["txn"], input });
     }
     await bothWrite(c("txn", "x"));
+  });
+
+  test("ctl txn: a file without its last blank line → runs; one that ends earlier → says what is missing", async () => {
+    const run = (input: string) => ctl(["--endpoints", shared.address, "txn"], { input });
+    for (const end of ["", "\n"]) {
+      const { stdout } = await run(`create("a") = "0"\n\nget b\n\nget a${end}`);
+      assert.equal(stdout, "FAILURE\n\na\n2\n");
+    }
+    assert.match((await run("\nget a\n")).stderr, /a blank line must follow the success requests/);
   });
 
   test("ctl lease: every subcommand, in every format (CT-06 CT-07 CT-08 CT-09 CT-10)", async () => {

@@ -16,7 +16,7 @@ export const txn: Command = {
   requests on success   get, put and del as on the command line
   an empty line
   requests on failure
-  an empty line`,
+  an empty line, or the end of the file`,
   examples: [
     {
       line: String.raw`printf 'create("k") = "0"\n\nput k first\n\nget k\n\n' | etcdctl txn`,
@@ -37,29 +37,31 @@ export const txn: Command = {
 async function readParts(context: Context, isInteractive: boolean): Promise<TxnParts> {
   const lines = context.io.stdinLines()[Symbol.asyncIterator]();
   const explain = (why: string): void => context.err(`${why}\n`);
-  const read = async <T>(prompt: string, parse: (line: string) => T): Promise<T[]> => {
-    if (isInteractive) context.out(`${prompt}:\n`);
+  const read = async <T>(
+    part: string,
+    parse: (line: string) => T,
+    isLast = false,
+  ): Promise<T[]> => {
+    if (isInteractive) context.out(`${part}:\n`);
     const found: T[] = [];
     for (;;) {
-      const { value } = await lines.next();
-      // As in etcdctl, a last line without a newline is an EOF error.
-      if (!(value as string | undefined)?.endsWith("\n")) {
-        throw new CliError("EOF", Exit.INVALID_INPUT);
+      const text = ((await lines.next()).value as string | undefined) ?? "";
+      // At a prompt, the end of input cancels. A file that ends earlier may have been cut off.
+      if (!text.endsWith("\n") && (isInteractive || !isLast)) {
+        const hint = isInteractive ? "" : `: a blank line must follow the ${part}`;
+        throw new CliError(`EOF${hint}`, Exit.INVALID_INPUT);
       }
-      const line = (value as string).trim();
+      const line = text.trim();
       if (line === "") return found;
       found.push(parse(byteString(line)));
     }
   };
+  const operation = (line: string) => parseOperation(line, explain);
   try {
     return {
       compare: await read("compares", parseCompare),
-      success: await read("success requests (get, put, del)", (line) =>
-        parseOperation(line, explain),
-      ),
-      failure: await read("failure requests (get, put, del)", (line) =>
-        parseOperation(line, explain),
-      ),
+      success: await read("success requests (get, put, del)", operation),
+      failure: await read("failure requests (get, put, del)", operation, true),
     };
   } finally {
     await lines.return?.();
