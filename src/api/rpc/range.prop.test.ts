@@ -34,7 +34,7 @@ const KEYS = 900;
 const SETTINGS = { ...DEFAULT_APPLY_SETTINGS, sliceUnits: 100 };
 const SORT_FIELDS = ["key", "version", "createRevision", "modRevision", "value"] as const;
 
-/** Keeps every write, and answers a range as etcd does: read, filter, sort, cut. */
+/** Keeps every write, and answers a range in four steps: read, filter, sort, cut. */
 class Model {
   readonly #writes: { key: string; value: string | undefined }[] = [];
 
@@ -54,9 +54,6 @@ class Model {
     );
     const count = kvs.length;
     if (request.countOnly) kvs = [];
-    if (limit > 0 && sortOrder === SortOrder.NONE && !isFiltered(request)) {
-      kvs = kvs.slice(0, limit + 1);
-    }
     const isWithin = (revision: number, min: number, max: number) =>
       revision >= min && (max === 0 || revision <= max);
     kvs = kvs
