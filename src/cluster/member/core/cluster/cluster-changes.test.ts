@@ -277,3 +277,13 @@ test("ClusterChanges: confStates.at returns the configuration at an index, as fa
   confStates.restore(restored);
   assert.equal(confStates.at(5), restored);
 });
+
+test("ClusterChanges: another member's change has the same request ID → it answers no local request", async () => {
+  const { changes, answers, proposed, waiterOf, entryOf, applyNext } = await setUp();
+  changes.remove(2n, waiterOf("remove"));
+  const other = { ...(proposed[0] as ConfChange), nodeId: LEARNER };
+  changes.apply(entryOf(marshal(encodeConfChange, other)));
+  assert.deepEqual(answers, []);
+  applyNext();
+  assert.deepEqual(answers, ["remove: none of 1"]);
+});

@@ -198,9 +198,8 @@ export class ClusterChanges {
     this.#options.confStates.add(entry.index, confState);
     machine.advance(entry.index, entry.term);
     if (outcome.kind === "applied") this.#options.onEffect(outcome.effect);
-    const pending = this.#pending.get(outcome.change.id);
+    const pending = this.#claim(outcome.change.id, entry);
     if (pending === undefined) return;
-    this.#pending.delete(outcome.change.id);
     if (outcome.kind === "refused") return pending.waiter.refused(outcome.error);
     const members = this.#members();
     const member = members.find(({ id }) => id === outcome.change.nodeId);
@@ -225,11 +224,24 @@ export class ClusterChanges {
     );
     confStates.restore(this.#takeEffect({ ...change, changes: isV1 ? changes : [] }));
     if (!isV1) return;
-    const { id } = decodeConfChange(entry.data);
-    const pending = this.#pending.get(id);
-    this.#pending.delete(id);
+    const pending = this.#claim(decodeConfChange(entry.data).id, entry);
     // Report a timeout: a peer applied the change, so this member does not know its result.
     pending?.waiter.refused(errors.Timeout);
+  }
+
+  /**
+   * Removes and returns the local request that produced `entry`, if any. A request ID has only 16
+   * bits of the member's ID, so another member can use the same one for a different change.
+   */
+  #claim(id: bigint, entry: Entry): Pending | undefined {
+    const pending = this.#pending.get(id);
+    if (pending === undefined) return undefined;
+    const { type, nodeId, context } = decodeConfChange(entry.data);
+    const own = pending.change;
+    if (type !== own.type || nodeId !== own.nodeId || !context.equals(own.context))
+      return undefined;
+    this.#pending.delete(id);
+    return pending;
   }
 
   /**
