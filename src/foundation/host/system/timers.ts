@@ -47,16 +47,33 @@ function ofAnyDelay(after: After): After {
     delayMs > DELAY_MS_MAX ? new LongTimer(after, delayMs, run) : after(delayMs, run);
 }
 
+/** Supports any period. One that is too long for `every` is made of successive delays. */
+function ofAnyPeriod(every: Timers["every"], after: After): Timers["every"] {
+  return (periodMs, run) => {
+    if (periodMs <= DELAY_MS_MAX) return every(periodMs, run);
+    const fire = (): void => {
+      next = after(periodMs, fire);
+      run();
+    };
+    let next = after(periodMs, fire);
+    return { cancel: () => next.cancel() };
+  };
+}
+
+const heldAfter = ofAnyDelay((delayMs, run) => holding(setTimeout(run, delayMs)));
 const unheldAfter = ofAnyDelay((delayMs, run) => new TimeoutTimer(setTimeout(run, delayMs)));
 const periodic = new PeriodicTimers(() => performance.now(), unheldAfter);
 
 /** Node's timers. They do not keep the process alive. `soon` runs after pending I/O callbacks. */
 export const systemTimers: Timers = {
   after: unheldAfter,
-  every: (periodMs, run) =>
-    periodMs > 0 && periodMs % GRID_MS === 0
-      ? periodic.every(periodMs, run)
-      : new TimeoutTimer(setInterval(run, periodMs)),
+  every: ofAnyPeriod(
+    (periodMs, run) =>
+      periodMs > 0 && periodMs % GRID_MS === 0
+        ? periodic.every(periodMs, run)
+        : new TimeoutTimer(setInterval(run, periodMs)),
+    unheldAfter,
+  ),
   soon: (run) => {
     setImmediate(run);
   },
@@ -64,8 +81,8 @@ export const systemTimers: Timers = {
 
 /** Like `systemTimers`, but a timer that was not cancelled keeps the process alive. */
 export const holdingTimers: Timers = {
-  after: ofAnyDelay((delayMs, run) => holding(setTimeout(run, delayMs))),
-  every: (periodMs, run) => holding(setInterval(run, periodMs)),
+  after: heldAfter,
+  every: ofAnyPeriod((periodMs, run) => holding(setInterval(run, periodMs)), heldAfter),
   soon: systemTimers.soon,
 };
 
