@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { hostDisk } from "./disk.ts";
 import { explainFileError } from "./file-error.ts";
 import { lockMemberDirectories, makeMemberDirectories } from "./member-directories.ts";
 
@@ -40,6 +41,21 @@ test("member directories: a WAL directory inside a running member's data → ref
   );
   await first.release();
   await (await take(`${root}/d3`, `${root}/d3`)).release();
+});
+
+test("member directories: a killed process left the WAL directory → its parent is synced, if it can be", async (t) => {
+  const root = temporary(t);
+  const directories = { dataDirectory: `${root}/data`, walDirectory: `${root}/volume/wal` };
+  mkdirSync(directories.walDirectory, { recursive: true });
+  const syncs = t.mock.method(hostDisk, "syncDirectory");
+  await makeMemberDirectories(directories);
+  assert.ok(syncs.mock.calls.some((call) => call.arguments[0] === `${root}/volume`));
+  const failWith = (code: string) =>
+    syncs.mock.mockImplementation(() => Promise.reject(Object.assign(new Error(code), { code })));
+  failWith("EACCES");
+  await makeMemberDirectories(directories);
+  failWith("EIO");
+  await assert.rejects(makeMemberDirectories(directories), /cannot create data directory/);
 });
 
 test("file errors: a file in the way, a nested cause, another error → explained or unchanged", async (t) => {

@@ -13,6 +13,9 @@ export interface MemberDirectories {
   readonly walDirectory: string | undefined;
 }
 
+/** The errors of a parent that is unreadable or read-only, as that of a mount point can be. */
+const NOT_SYNCABLE: ReadonlySet<string | undefined> = new Set(["EACCES", "EINVAL", "EROFS"]);
+
 /** Creates the data and WAL directories if they are missing. Rejects with HostError. */
 export async function makeMemberDirectories(directories: MemberDirectories): Promise<void> {
   const paths = { data: directories.dataDirectory, WAL: separateWal(directories) };
@@ -21,7 +24,10 @@ export async function makeMemberDirectories(directories: MemberDirectories): Pro
     try {
       const isNew = !existsSync(path);
       await hostDisk.makeDirectory(path, 0o700);
-      if (isNew) await hostDisk.syncDirectory(dirname(path));
+      // A process that was killed may have created the directory without syncing its parent.
+      await hostDisk.syncDirectory(dirname(path)).catch((error: NodeJS.ErrnoException) => {
+        if (isNew || !NOT_SYNCABLE.has(error.code)) throw error;
+      });
     } catch (error) {
       const reason = explainFileError(error, path).message;
       throw new HostError(`cannot create ${kind} directory ${path}: ${reason}`, error);
