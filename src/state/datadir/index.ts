@@ -75,7 +75,7 @@ export { writeChunks } from "./write-chunks.ts";
 export { settleCompat, writeCompat } from "./etcd/compat-file.ts";
 export { exportEtcd } from "./etcd/export.ts";
 export { importEtcd } from "./etcd/import.ts";
-export { type EtcdState, inspectEtcd, minorOf } from "./etcd/inspect.ts";
+export { type EtcdState, inspectEtcd, minorOf, staleMemberIn } from "./etcd/inspect.ts";
 export { encodeV2Store, membershipIn } from "./etcd/v2-store.ts";
 export { ancestorsIn, readAncestors, writeAncestors } from "./ancestry.ts";
 export { addsLongName, unappliableIn } from "./etcd/unappliable.ts";

@@ -11,6 +11,7 @@ import {
   formatId,
   importEtcd,
   inspectEtcd,
+  staleMemberIn,
   unappliableIn,
 } from "#datadir";
 import { systemClock, systemTimers } from "#host";
@@ -43,7 +44,7 @@ export async function convert(
     configConflict(config, state) ??
     unappliableIn(state.entries) ??
     (await peerConflict(state, http)) ??
-    (isForced ? undefined : (await askPeers(state, http)).blocker);
+    (isForced ? undefined : (staleMemberIn(state) ?? (await askPeers(state, http)).blocker));
   if (reason !== undefined) {
     throw new DataDirectoryError(
       `cannot import etcd's data directory ${config.dataDirectory}: ${reason}; etcd's files are ` +

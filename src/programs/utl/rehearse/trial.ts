@@ -11,6 +11,7 @@ import {
   pathsOf,
   type Replay,
   restoreSnapshot,
+  staleMemberIn,
   unappliableIn,
 } from "#datadir";
 import { permitToBeginAlone } from "#lineage";
@@ -70,7 +71,7 @@ export async function tryDirectory(
     const alarms = alarmsIn(etcd.rows.alarm);
     const found = { etcd, state, minorVersion, alarms, lacksChecksum: false };
     const refusals = [...removal(state), ...longNames(etcd), unappliableIn(entries) ?? []].flat();
-    const blockers = [...refusals, conflict(state) ?? []].flat();
+    const blockers = [...refusals, conflict(state) ?? [], staleMemberIn(state) ?? []].flat();
     if (refusals.length > 0 || conflict({ minorVersion, hasV2Keys: false }) !== undefined) {
       return { ...found, ...NOT_IMPORTED, blockers };
     }

@@ -24,7 +24,7 @@ import { settleCompat } from "./compat-file.ts";
 import { finishInterrupted } from "../interrupted.ts";
 import { exportEtcd } from "./export.ts";
 import { importEtcd } from "./import.ts";
-import { inspectEtcd } from "./inspect.ts";
+import { inspectEtcd, staleMemberIn } from "./inspect.ts";
 import { encodeSnapFile, encodeV2Store, snapFileName } from "./v2-store.ts";
 
 const ROOT = "/data";
@@ -45,10 +45,10 @@ function memberOf(id: bigint, isLearner = false): MemberRecord {
   return { id, name: "a", peerUrls: [`http://127.0.0.1:${id}`], clientUrls: [], isLearner };
 }
 
-function bboltAt(index: number): Promise<Buffer> {
+function bboltAt(index: number, version = "3.5.0"): Promise<Buffer> {
   const backend = new MemoryBackend();
   fill(backend, index, { index, term: 2 });
-  backend.put("cluster", Buffer.from("clusterVersion"), Buffer.from("3.5.0"));
+  backend.put("cluster", Buffer.from("clusterVersion"), Buffer.from(version));
   backend.put("members", Buffer.from("8"), Buffer.from(encodeMemberRecord(memberOf(8n, true))));
   return bboltSnapshotBytes(backend);
 }
@@ -254,6 +254,22 @@ test("inspectEtcd: for 3.5, takes membership from the v2 store and the WAL, not 
   const { disk } = await Machine.with(await etcdFiles(14, { ...LOG, entries }));
   const { membership } = await inspectEtcd({ disk, paths });
   assert.deepEqual(membership, { ...MEMBERSHIP, members: [SELF, memberOf(8n)] });
+});
+
+test("inspectEtcd: for 3.6, the bucket has a member that Raft does not know → a reason to refuse", async () => {
+  const reasonFor = async (log: Partial<LogContent>): Promise<string | undefined> => {
+    const files = (await etcdFiles(12, { ...LOG, ...log })).set(DB, await bboltAt(12, "3.6.0"));
+    return staleMemberIn(await inspectEtcd({ disk: (await Machine.with(files)).disk, paths }));
+  };
+  assert.match((await reasonFor({})) ?? "", /etcdctl member remove 8$/);
+  const confState = { ...SNAPSHOT.confState, learners: [8n] };
+  assert.equal(await reasonFor({ snapshot: { ...SNAPSHOT, confState } }), undefined);
+  const add = { id: 1n, type: ConfChangeType.ADD_LEARNER, nodeId: 8n, context: Buffer.alloc(0) };
+  const added = { type: EntryType.CONF_CHANGE, data: marshal(encodeConfChange, add) };
+  const entries = LOG.entries.map((entry) => (entry.index === 11 ? { ...entry, ...added } : entry));
+  assert.equal(await reasonFor({ entries }), undefined);
+  // A snapshot record of etcd 3.4 has no configuration.
+  assert.equal(await reasonFor({ snapshot: { index: 10, term: 2 } }), undefined);
 });
 
 test("settleCompat: an etcd compatibility version that is given once replaces the imported one for later starts", async () => {

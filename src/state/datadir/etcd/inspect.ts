@@ -7,9 +7,10 @@ import { BboltFile } from "#snapshot";
 import { type EtcdLog, readEtcdLog, type WalMetadata, walExists } from "#wal";
 import { type Entry, EntryType, type HardState } from "#wire";
 import { DataDirectoryError } from "../data-directory.ts";
+import { formatId } from "../ids.ts";
 import { requestOf } from "../replay.ts";
 import type { DataPlace } from "../journal.ts";
-import { replayMembership } from "./membership.ts";
+import { replayMembership, unknownToRaft } from "./membership.ts";
 import { decodeSnapFile, decodeV2Store, idsOf, type Membership, snapFileName } from "./v2-store.ts";
 
 export interface EtcdState {
@@ -29,6 +30,8 @@ export interface EtcdState {
   readonly hardState: HardState;
   /** The membership after applying the committed entries. */
   readonly newest: Membership;
+  /** The members that etcd 3.6 or later lists, but that are not in its Raft configuration. */
+  readonly staleMemberIds: readonly bigint[];
   /** Y of the cluster version 3.Y; undefined if it was never decided. */
   readonly minorVersion: number | undefined;
   /** Whether any key was written through the v2 API, even if it has been deleted since. */
@@ -74,7 +77,8 @@ export async function inspectEtcd(place: DataPlace): Promise<EtcdState> {
   const upTo = (index: number) => log.entries.filter((entry) => entry.index <= index);
   const v2 = await newestV2Store(place, log, point);
   const isV2Current = v2.index === point.index || log.firstIndex <= v2.index + 1;
-  const isV2Authority = isV2Current && (minorOf(store.membership.version) ?? 0) <= 5;
+  const isBboltAuthority = (minorOf(store.membership.version) ?? 0) > 5;
+  const isV2Authority = isV2Current && !isBboltAuthority;
   const sinceV2 = upTo(point.index).filter(({ index }) => index > v2.index);
   const replayed = isV2Authority
     ? replayMembership(v2.membership, sinceV2, store.membership)
@@ -103,9 +107,19 @@ export async function inspectEtcd(place: DataPlace): Promise<EtcdState> {
     entries,
     hardState: term < point.term ? { term: point.term, vote: 0n, commit } : { term, vote, commit },
     newest,
+    staleMemberIds: isBboltAuthority ? unknownToRaft(membership, log, point.index) : [],
     minorVersion: minorOf(newest.version) ?? minorOf(store.membership.version),
     hasV2Keys: v2.hasKeys || lastV2Write > v2.index,
   };
+}
+
+/** Returns a reason to refuse the import if it would make a stale member count in the quorum. */
+export function staleMemberIn({ staleMemberIds: [id] }: EtcdState): string | undefined {
+  if (id === undefined) return undefined;
+  return (
+    `member ${formatId(id)} is in etcd's member list but not in its Raft configuration, and ` +
+    `would count toward the quorum; while etcd runs, use etcdctl member remove ${formatId(id)}`
+  );
 }
 
 /**

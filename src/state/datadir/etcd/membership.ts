@@ -4,6 +4,7 @@
  * or ahead of the file's consistent index.
  */
 import { decodeMemberRecord, type MemberRecord } from "#apply";
+import type { EtcdLog } from "#wal";
 import { ConfChangeType, decodeConfChange, type Entry, EntryType } from "#wire";
 import { requestOf } from "../replay.ts";
 import type { Membership } from "./v2-store.ts";
@@ -31,6 +32,23 @@ export function replayMembership(
     if (member !== undefined) members.set(member.id, { ...member, ...operation.attributes });
   }
   return { members: [...members.values()], removed: [...removed], version };
+}
+
+/**
+ * Returns the IDs in `membership` that Raft does not know: the newest snapshot up to `index` lacks
+ * them, and no configuration change after it names them. An upgrade from etcd 3.5 can leave such
+ * members in the bbolt file. The result is empty if the WAL does not show the configuration.
+ */
+export function unknownToRaft({ members }: Membership, log: EtcdLog, index: number): bigint[] {
+  const snapshot = log.snapshots.findLast((record) => record.index <= index);
+  if (snapshot === undefined || log.firstIndex > snapshot.index + 1) return [];
+  const { voters = [], learners = [] } = snapshot.confState ?? {};
+  if (snapshot.index > 0 && voters.length === 0) return [];
+  const changed = log.entries
+    .filter((entry) => entry.type === EntryType.CONF_CHANGE && entry.index > snapshot.index)
+    .map(({ data }) => decodeConfChange(data).nodeId);
+  const known = new Set([...voters, ...learners, ...changed]);
+  return members.map(({ id }) => id).filter((id) => !known.has(id));
 }
 
 interface Tables {
