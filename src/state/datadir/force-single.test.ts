@@ -70,6 +70,11 @@ test("forceSingle: takes committed but unapplied configuration changes into acco
   assert.deepEqual(shown(forced.appended), ["13/5 1 3", "14/5 1 8"]);
 });
 
+test("forceSingle: the member table and the configuration differ → removes the members of both", () => {
+  const forced = forceSingle(options({ memberIds: [2n, 3n, 9n] }));
+  assert.deepEqual(shown(forced.appended), ["11/5 1 1", "12/5 1 3", "13/5 1 9"]);
+});
+
 test("forceSingle: promotes a learner first, so that there is always a voter", () => {
   const confState = { ...emptyConfState(), voters: [1n], learners: [2n] };
   const forced = forceSingle(options({ confState, memberIds: [1n, 2n] }));

@@ -169,6 +169,20 @@ test("resumeWal: syncs the directory before anything is appended (WL-05)", async
   }
 });
 
+test("resumeWal: a killed process left records unsynced → they are durable before they are used", async () => {
+  for (let seed = 0; seed < 20; seed += 1) {
+    const { disk, wal } = await newLog({ segmentBytes: 8192, preallocateBytes: 0 });
+    await wal.append(entries(1, 9), state(5));
+    await wal.close();
+    const { path, bytes } = await written(disk);
+    disk.place(path, Buffer.alloc(8192));
+    await (await disk.open(path, "write")).write(bytes, 0);
+    await reopen(disk, { segmentBytes: 8192, preallocateBytes: 0 });
+    disk.crash(new Prng(seed));
+    assert.deepEqual((await readAll(disk)).entries, entries(1, 9));
+  }
+});
+
 test("resumeWal: rejects a reader that has not reached the end", async () => {
   const { disk, wal } = await newLog();
   await wal.close();

@@ -116,6 +116,19 @@ test("HashKV: revision 0 or below, after a compaction at revision 0 → the curr
   assert.deepEqual([await hashKv(service, 0n), await hashKv(service, -5n)], [current, current]);
 });
 
+test("HashKV: no key is left, and a compaction is removing the records → one hash throughout", async () => {
+  const service = await Service.open();
+  const puts = Array.from({ length: 100 }, (_, at) => putOf(`k${at}`, "v"));
+  for (let count = 0; count < 30; count += 1) await service.ok(TXN, txnOf(...puts));
+  const deleteRange = { ...emptyDeleteRangeRequest(), key: "k", rangeEnd: "l" };
+  await service.ok(TXN, txnOf({ kind: "deleteRange", deleteRange }));
+  const request = marshal(encodeCompactionRequest, { revision: 32, physical: false });
+  await service.ok("/etcdserverpb.KV/Compact", request);
+  const during = await hashKv(service, 0n);
+  await service.pass(5_000);
+  assert.deepEqual(await hashKv(service, 0n), during);
+});
+
 test("compaction: at revision 0, and the member crashes → its compact revision is still 0", async () => {
   const service = await Service.open();
   await service.put({ key: "a" });

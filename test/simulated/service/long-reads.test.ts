@@ -93,6 +93,19 @@ test("long reads: a client that stops reading → is sent no more until it goes 
   }
 });
 
+test("long reads: a stream at a negative revision, and its keys change → it sends one revision", async () => {
+  const service = await open();
+  const { seen, stalled, finished } = startSlow(
+    service,
+    "RangeStream",
+    range({ ...ALL, revision: -1 }),
+  );
+  await stalled();
+  for (let at = 0; at < KEYS; at += 1) await service.put({ key: `k${at}`, value: Buffer.alloc(0) });
+  assert.equal(await finished(), "OK");
+  assert.ok(seen.bytes > KEYS * VALUE_BYTES, `${seen.bytes} bytes`);
+});
+
 test("long reads: canceled while the disk is awaited → compaction need not wait for them", async () => {
   const service = await open();
   await service.restart();

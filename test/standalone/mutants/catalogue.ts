@@ -106,4 +106,32 @@ export const CATALOGUE: readonly Mutant[] = [
     ],
     trial: { kind: "test", file: "src/cluster/peer/forwarded-requests.test.ts", name: "an empty" },
   },
+  {
+    name: "change-claimed-by-id",
+    story: "A removal is reported as done because another member's change had its request ID.",
+    patches: [
+      {
+        file: "src/cluster/member/core/cluster/cluster-changes.ts",
+        search: "nodeId !== own.nodeId",
+        replace: "false",
+      },
+    ],
+    trial: {
+      kind: "test",
+      file: "src/cluster/member/core/cluster/cluster-changes.test.ts",
+      name: "same request ID",
+    },
+  },
+  {
+    name: "resumed-wal-unsynced",
+    story: "A restarted member acknowledges entries that are only in the page cache.",
+    patches: [
+      {
+        file: "src/storage/wal/open.ts",
+        search: "tail.offset));\n  await file.sync();",
+        replace: "tail.offset));",
+      },
+    ],
+    trial: { kind: "test", file: "src/storage/wal/open.test.ts", name: "left records unsynced" },
+  },
 ];

@@ -257,6 +257,19 @@ test("config: retention in hours, durations or revisions", () => {
   assert.match(refusal({ "auto-compaction-mode": "x" }), /unknown auto-compaction-mode "x"/);
 });
 
+test("config: values that crash etcd or make it spin → refused, or without effect", () => {
+  assert.match(refusal({ "auto-compaction-retention": "-1h" }), /neither a number nor a duration/);
+  assert.match(refusal({ "heartbeat-interval": "3689348814741910324" }), /heartbeat-interval/);
+  for (const name of ["corrupt-check-time", "downgrade-check-time"]) {
+    assert.match(
+      warningsOf({ [name]: "-1s" }).join(),
+      new RegExp(`--${name} .*(ignored|no effect)`),
+    );
+  }
+  const asRevisions = { "auto-compaction-mode": "revision", "auto-compaction-retention": "5m" };
+  assert.match(warningsOf(asRevisions).join(), /use --auto-compaction-mode=periodic/);
+});
+
 test("config: every flag at its default → accepted under every --compat", () => {
   for (const compat of ["3.4", "3.5", "3.6", "3.7", "3.8"]) {
     const all = Object.fromEntries(FLAGS.map((flag) => [flag.name, flag.default]));

@@ -76,6 +76,10 @@ test("parseDowngradeTarget and checkDowngrade: accept only a well-formed previou
     const refusal = checkDowngrade(wrong, "3.7.0", NO_DOWNGRADE);
     assert.equal(refusal, errors.InvalidDowngradeTargetVersion, wrong);
   }
+  for (const wrong of ["3.0.0", "3.18446744073709551615.0"]) {
+    const refusal = checkDowngrade(wrong, "3.0.0", NO_DOWNGRADE);
+    assert.equal(refusal, errors.InvalidDowngradeTargetVersion, wrong);
+  }
   assert.equal(checkDowngrade("3.6.0", undefined, NO_DOWNGRADE), errors.ClusterVersionUnavailable);
   assert.equal(checkDowngrade("3.6.0", "3.7.0", DOWN_TO_6), errors.DowngradeInProcess);
 });

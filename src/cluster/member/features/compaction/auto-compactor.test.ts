@@ -90,3 +90,10 @@ test("AutoCompactor: does nothing when off or closed (CP-08)", () => {
   closed.time.advance(60 * MINUTE_MS);
   assert.deepEqual(closed.compacted, []);
 });
+
+test("AutoCompactor: a period of a few nanoseconds → compacts to the newest revision", () => {
+  const { time, compacted, store } = setUp({ mode: "periodic", periodMs: 5e-6 });
+  store.revision = 7;
+  time.advance(1e-4);
+  assert.deepEqual(compacted, [7]);
+});
