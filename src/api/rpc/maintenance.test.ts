@@ -90,7 +90,7 @@ test("Downgrade: enable goes through the log (MA-09)", async () => {
   assert.deepEqual({ code: late.code, message: late.message }, seen(errors.Timeout));
 });
 
-test("Downgrade: cancel always succeeds, even with no downgrade in progress (MA-09)", async () => {
+test("Downgrade: cancel succeeds with no downgrade in progress, and reports a failure (MA-09)", async () => {
   const rpc = new RpcFixture();
   const cancel = () =>
     rpc.ok("Maintenance/Downgrade", downgradeOf(CANCEL), DowngradeResponseSchema);
@@ -99,10 +99,12 @@ test("Downgrade: cancel always succeeds, even with no downgrade in progress (MA-
   rpc.member.downgrade = { enabled: true, targetVersion: "3.6.0" };
   await cancel();
   assert.deepEqual(rpc.member.asked, [{ kind: "downgradeInfoSet", enabled: false, version: "" }]);
+  const refusal = async () =>
+    (await rpc.call("Maintenance/Downgrade", downgradeOf(CANCEL))).message;
   rpc.member.proposal = () => errors.Timeout;
-  await cancel();
+  assert.equal(await refusal(), errors.Timeout.message);
   rpc.member.read = errors.NoLeader;
-  await cancel();
+  assert.equal(await refusal(), errors.NoLeader.message);
 });
 
 test("Downgrade: an unknown action is refused (MA-09)", async () => {
