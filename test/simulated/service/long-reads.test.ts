@@ -106,6 +106,17 @@ test("long reads: a stream at a negative revision, and its keys change → it se
   assert.ok(seen.bytes > KEYS * VALUE_BYTES, `${seen.bytes} bytes`);
 });
 
+test("long reads: the member closes its store while they are paused → each ends, and none is fatal", async () => {
+  const service = await open();
+  const reads = Object.values(ROUTES).map(([name, request]) => startSlow(service, name, request));
+  for (const { stalled } of reads) await stalled();
+  await service.until(service.member.close());
+  for (const { seen, finished } of reads) {
+    assert.equal((await finished()) === "OK", seen.bytes > KEYS * VALUE_BYTES);
+  }
+  assert.deepEqual(service.fatal, []);
+});
+
 test("long reads: canceled while the disk is awaited → compaction need not wait for them", async () => {
   const service = await open();
   await service.restart();
