@@ -106,7 +106,11 @@ export class AccessControl {
     if (!this.#auth.store.isEnabled) return;
     const requirement = typeof caller === "string" ? caller : caller(request);
     if (requirement === "user") this.requireUser(call);
-    else if (requirement === "root") deny(this.#auth.authorizer.checkRoot(this.callerOf(call)));
+    else if (requirement === "root") this.requireRoot(call);
+  }
+
+  requireRoot(call: ServerCall): void {
+    deny(this.#auth.authorizer.checkRoot(this.callerOf(call)));
   }
 
   /** Whether the call has no credentials although authentication is on. */

@@ -21,7 +21,7 @@ import { tokenOf } from "./access.ts";
 import { afterReadIndex, answering, type RpcContext } from "./context.ts";
 import { failCall } from "./status.ts";
 import { ROOT_ONLY } from "./policy.ts";
-import type { Service } from "./service.ts";
+import { confirmingRoot, type Service } from "./service.ts";
 
 /** These methods are served under a CORRUPT alarm too, so that a corrupt member can be removed. */
 const POLICY = { ...ROOT_ONLY, inQuarantine: "served" } as const;
@@ -46,7 +46,7 @@ export const CLUSTER: Service = {
     },
     MemberUpdate: {
       ...POLICY,
-      handle: memberUpdate,
+      handle: confirmingRoot(memberUpdate),
       audit: always((bytes) => {
         const { ID, peerURLs } = decodeMessage(MemberUpdateRequestSchema, bytes);
         return { ...targetField(ID), ...peerUrlsField(peerURLs) };
@@ -55,7 +55,7 @@ export const CLUSTER: Service = {
     },
     MemberPromote: {
       ...POLICY,
-      handle: memberPromote,
+      handle: confirmingRoot(memberPromote),
       audit: always((bytes) => targetField(decodeMessage(MemberPromoteRequestSchema, bytes).ID)),
       gateway: ["cluster/member/promote"],
     },
@@ -73,7 +73,9 @@ export const CLUSTER: Service = {
 
 function memberAdd(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { peerURLs, isLearner } = decodeMessage(MemberAddRequestSchema, bytes);
-  const refusal = checkPeerUrls(peerURLs);
+  const { cluster } = context.member;
+  // Make the strict checks first too: without a quorum, the ReadIndex round would only time out.
+  const refusal = checkPeerUrls(peerURLs) ?? cluster.refusalToAdd(isLearner);
   if (refusal !== undefined) return failCall(call, refusal);
   const encode = ({ member, members }: MembershipChange) => {
     // The new member may have been removed again already.
@@ -84,14 +86,18 @@ function memberAdd(context: RpcContext, call: ServerStream, bytes: Buffer): void
       members: members.map(memberInit),
     });
   };
-  context.member.cluster.add(peerURLs, isLearner, answer(context, call, encode));
+  const add = (): void => cluster.add(peerURLs, isLearner, answer(context, call, encode));
+  confirmingRoot(add)(context, call, bytes);
 }
 
 function memberRemove(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { ID } = decodeMessage(MemberRemoveRequestSchema, bytes);
+  const { cluster } = context.member;
+  const refusal = cluster.refusalToRemove(ID);
+  if (refusal !== undefined) return failCall(call, refusal);
   const encode = (change: MembershipChange) =>
     encodeMessage(MemberRemoveResponseSchema, listInit(context, change));
-  context.member.cluster.remove(ID, answer(context, call, encode));
+  confirmingRoot(() => cluster.remove(ID, answer(context, call, encode)))(context, call, bytes);
 }
 
 /**
@@ -125,6 +131,7 @@ function answer(
 function memberList(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { member } = context;
   const list = () => {
+    context.access.requireUser(call);
     const change = { member: undefined, members: member.members() };
     call.respond(encodeMessage(MemberListResponseSchema, listInit(context, change)));
   };

@@ -41,7 +41,7 @@ import { emptyResponseTo, namesKey } from "./nested-txn.ts";
 import { ROOT_ONLY, type Scope } from "./policy.ts";
 import { proposeWrite } from "./propose-write.ts";
 import { range, rangeStream } from "./range.ts";
-import type { Service } from "./service.ts";
+import { confirmingRoot, type Service } from "./service.ts";
 import { isSerializable, type Read, serveRead } from "./turns.ts";
 import { checkDeleteRange, checkPut, checkTxn } from "./validate.ts";
 
@@ -92,7 +92,7 @@ export const KV: Service = {
     Compact: {
       ...ROOT_ONLY,
       scope: "write",
-      handle: compact,
+      handle: confirmingRoot(compact),
       audit: denials((bytes) => ({ compactRevision: decodeCompactionRequest(bytes).revision })),
       gateway: ["kv/compaction"],
     },

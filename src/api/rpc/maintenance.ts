@@ -7,6 +7,7 @@ import {
   AlarmAction,
   type AlarmMember,
   alarmName,
+  type AlarmRequest,
   AlarmType,
   decodeAlarmRequest,
   DefragmentResponseSchema,
@@ -34,7 +35,7 @@ import {
 import { failCall } from "./status.ts";
 import { downgrade, downgradeFields } from "./downgrade.ts";
 import { ROOT_ONLY } from "./policy.ts";
-import type { Handler, Service } from "./service.ts";
+import { confirmingRoot, type Handler, type Service } from "./service.ts";
 import { checkAlarm } from "./validate.ts";
 
 /**
@@ -102,7 +103,7 @@ export function maintenanceService(): Service {
     },
     Downgrade: {
       ...POLICY,
-      handle: downgrade,
+      handle: confirmingRoot(downgrade),
       audit: always(downgradeFields),
       gateway: ["maintenance/downgrade"],
     },
@@ -129,6 +130,12 @@ function alarm(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const request = decodeAlarmRequest(bytes);
   const refusal = checkAlarm(request);
   if (refusal !== undefined) return failCall(call, refusal);
+  const propose = (): void => proposeAlarm(context, call, request);
+  if (request.action === AlarmAction.GET) propose();
+  else confirmingRoot(propose)(context, call, bytes);
+}
+
+function proposeAlarm(context: RpcContext, call: ServerStream, request: AlarmRequest): void {
   // Re-raising a CORRUPT alarm that affects only one member must not make it cluster-wide.
   const isRaisedForOne = ({ memberId, alarm: type, isScoped }: AlarmMember): boolean =>
     isScoped === true && memberId === request.memberId && type === AlarmType.CORRUPT;
@@ -139,6 +146,8 @@ function alarm(context: RpcContext, call: ServerStream, bytes: Buffer): void {
     { kind: "alarm", alarm: request },
     answering(context, call, (response) => {
       if (response.kind !== "alarm") return failCall(call, errors.Stopped);
+      // This member has now applied every change of users that preceded the call.
+      if (request.action === AlarmAction.GET) context.access.requireUser(call);
       const { member, writer } = context;
       writer.reset();
       encodeAlarmResponse(writer, headerOf(member, response.revision), response.alarms);
@@ -215,8 +224,12 @@ function moveLeader(context: RpcContext, call: ServerStream, bytes: Buffer): voi
     member.priorities.hold();
     call.respond(encodeMessage(MoveLeaderResponseSchema, {}));
   };
-  if (targetID === member.id) return respond();
-  member.cluster.moveLeader(targetID, answering(context, call, respond));
+  const move = (): void => {
+    if (member.leader !== member.id) failCall(call, errors.NotLeader);
+    else if (targetID === member.id) respond();
+    else member.cluster.moveLeader(targetID, answering(context, call, respond));
+  };
+  confirmingRoot(move)(context, call, bytes);
 }
 
 /** Defragments the store. As in etcd, the response has no header (FR-28). */

@@ -4,7 +4,7 @@ import type { ServerStream } from "#grpc";
 import { promised } from "#member";
 import type { Presence } from "#scheduler";
 import { deny } from "./access.ts";
-import { attempt, proposerOf, type RpcContext } from "./context.ts";
+import { afterReadIndex, attempt, proposerOf, type RpcContext } from "./context.ts";
 import type { ENDLESS_STREAM, Policy } from "./policy.ts";
 
 export type Declaration = Policy &
@@ -23,6 +23,19 @@ export interface Service {
   /** The service's name as in proto/, including its package: "etcdserverpb.KV". */
   readonly name: string;
   readonly methods: Readonly<Record<string, Declaration>>;
+}
+
+/**
+ * Wraps the handler of a call that changes the cluster, so that it runs only if the caller is root
+ * after a ReadIndex round. The entries of such calls are not authorized when they are applied, and
+ * this member may not have applied the latest users and roles, or even `auth enable`.
+ */
+export function confirmingRoot(handle: Handler): Handler {
+  return (context, call, request) =>
+    afterReadIndex(context, call, () => {
+      context.access.requireRoot(call);
+      if (!call.isOver) handle(context, call, request);
+    });
 }
 
 /** Makes a unary handler that waits for a ReadIndex round, requires root, and calls `respond`. */

@@ -31,13 +31,31 @@ export async function members(
   if (!METHODS.includes(request.method)) return methodNotAllowed(METHODS);
   // As in etcd, anyone may list the members: clients do so to find the cluster.
   if (request.method !== "GET") {
-    const caller = await access.callerOf(request);
-    const denial = caller instanceof EtcdError ? caller : member.auth.authorizer.checkRoot(caller);
+    // Check again after a ReadIndex round, since this member may lack the latest users and roles.
+    const denial =
+      (await denialOf(member, access, request)) ??
+      (await caughtUp(member)) ??
+      (await denialOf(member, access, request));
     if (denial !== undefined) return refusal(denial, "");
   }
   const response = await respond(member, request, request.path.slice(MEMBERS_PATH.length + 1));
   const headers = { ...response.headers, "X-Etcd-Cluster-Id": member.clusterId.toString(16) };
   return { ...response, headers };
+}
+
+async function denialOf(
+  member: Member,
+  access: V2Access,
+  request: HttpRequest,
+): Promise<EtcdError | undefined> {
+  const caller = await access.callerOf(request);
+  return caller instanceof EtcdError ? caller : member.auth.authorizer.checkRoot(caller);
+}
+
+function caughtUp(member: Member): Promise<EtcdError | undefined> {
+  return new Promise((resolve) =>
+    member.readIndex({ done: () => resolve(undefined), refused: resolve }),
+  );
 }
 
 async function respond(member: Member, request: HttpRequest, name: string): Promise<HttpResponse> {

@@ -4,7 +4,7 @@
  */
 import { always, clip } from "#audit/call-fields";
 import { type Agent, serveCommand } from "#fleet";
-import { ROOT_ONLY, type Service } from "#rpc";
+import { confirmingRoot, ROOT_ONLY, type Service } from "#rpc";
 import { publicHostId } from "./host-id.ts";
 
 export function fleetService(agent: Agent): Service {
@@ -13,7 +13,11 @@ export function fleetService(agent: Agent): Service {
     ...ROOT_ONLY,
     // The leader decides on fleet commands, so they work even if this member is quarantined.
     inQuarantine: "served",
-    handle: (_, call, request) => serveCommand(agent, publicHostId, call, request),
+    handle: (context, call, request) => {
+      const serve = (): void => serveCommand(agent, publicHostId, call, request);
+      if (context.member.isQuarantined) serve();
+      else confirmingRoot(serve)(context, call, request);
+    },
     audit: { ...audit, operation: "FleetCommand" },
     gateway: [],
   };

@@ -109,6 +109,12 @@ export class ClusterChanges {
     this.#propose(change, (view) => checkRemove(view, id), waiter);
   }
 
+  /** Why the strict checks would refuse `add` now. */
+  refusalToAdd(isLearner: boolean): EtcdError | undefined {
+    const { isStrict } = this.#options;
+    return this.#stopError ?? (isStrict ? checkAdd(this.#view(), isLearner) : undefined);
+  }
+
   /** Why the strict checks would refuse `remove` now. */
   refusalToRemove(id: bigint): EtcdError | undefined {
     return this.#stopError ?? (this.#options.isStrict ? checkRemove(this.#view(), id) : undefined);

@@ -3,7 +3,7 @@
  * changes from Raft and the log. The other files in this folder are its components.
  */
 import { formatId } from "#datadir";
-import { errors } from "#errors";
+import { type EtcdError, errors } from "#errors";
 import type { Consistency } from "#integrity";
 import type { PeerMember, PeerNetwork, PeerQuery } from "#peer-api";
 import { REPLICAS_MAX } from "#quorum";
@@ -142,6 +142,16 @@ export class ClusterService implements MemberCluster {
   }
 
   /* Requests from clients */
+
+  refusalToAdd(isLearner: boolean): EtcdError | undefined {
+    return this.changes.refusalToAdd(isLearner);
+  }
+
+  refusalToRemove(id: bigint): EtcdError | undefined {
+    // Under a CORRUPT alarm, `remove` has a more specific refusal.
+    const { isCorrupt } = this.#options.state.current.alarmSet;
+    return isCorrupt ? undefined : this.changes.refusalToRemove(id);
+  }
 
   add(peerUrls: readonly string[], isLearner: boolean, waiter: Waiter<MembershipChange>): void {
     this.changes.add(peerUrls, isLearner, waiter);

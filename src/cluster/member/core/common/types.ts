@@ -67,6 +67,9 @@ export interface MemberKv {
 
 /** Changes of membership and leadership (CL-01 to CL-08). */
 export interface MemberCluster {
+  /** Why the strict reconfiguration checks would refuse `add` now. Needs no quorum. */
+  refusalToAdd(isLearner: boolean): EtcdError | undefined;
+  refusalToRemove(id: bigint): EtcdError | undefined;
   /** The new member's id is derived from its peer URLs (ID-01). */
   add(peerUrls: readonly string[], isLearner: boolean, waiter: Waiter<MembershipChange>): void;
   remove(id: bigint, waiter: Waiter<MembershipChange>): void;
