@@ -1,8 +1,9 @@
 /** The etcdserverpb.Lease service, which grants, renews, inspects and revokes leases. */
 import { denials, idText } from "#audit/call-fields";
 import { bytesFromLatin1, LEASE_TTL_SECONDS_MAX } from "#base";
-import { type EtcdError, errors } from "#errors";
+import { errors } from "#errors";
 import type { ServerStream } from "#grpc";
+import { promised } from "#member";
 import type { LeaseAnswer } from "#peer-api";
 import {
   decodeLeaseGrantRequest,
@@ -15,7 +16,16 @@ import {
   LeaseTimeToLiveRequestSchema,
   LeaseTimeToLiveResponseSchema,
 } from "#wire";
-import { answering, coldHeader, headerOf, proposerOf, type RpcContext } from "./context.ts";
+import { tokenOf } from "./access.ts";
+import {
+  afterReadIndex,
+  answering,
+  attempt,
+  coldHeader,
+  headerOf,
+  proposerOf,
+  type RpcContext,
+} from "./context.ts";
 import { failCall } from "./status.ts";
 import { keepAlive } from "./keep-alive.ts";
 import { ENDLESS_STREAM, ROOT_ONLY } from "./policy.ts";
@@ -89,7 +99,19 @@ function grant(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   );
 }
 
+/**
+ * When the entry is applied, root passes even if its token has been revoked. So a token of root is
+ * checked after a ReadIndex round. For other users, the check of the lease's keys notices that.
+ */
 function revoke(context: RpcContext, call: ServerStream, bytes: Buffer): void {
+  const { access, member } = context;
+  const isRoot =
+    tokenOf(call) !== undefined && member.auth.store.isRoot(access.callerOf(call).username);
+  if (isRoot) afterReadIndex(context, call, () => proposeRevoke(context, call, bytes));
+  else proposeRevoke(context, call, bytes);
+}
+
+function proposeRevoke(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { member, writer } = context;
   const leaseRevoke = decodeLeaseRevokeRequest(bytes);
   member.propose(
@@ -108,9 +130,8 @@ function revoke(context: RpcContext, call: ServerStream, bytes: Buffer): void {
 function timeToLive(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { member } = context;
   const request = decodeMessage(LeaseTimeToLiveRequestSchema, bytes);
-  const waiter = answering(context, call, (times: LeaseAnswer) => {
-    // Check read permission for the lease's keys as the leader lists them: this member may lag.
-    if (request.keys) context.access.requireKeys(call, times.keys);
+  const respond = (times: LeaseAnswer): void => {
+    context.access.requireKeys(call, times.keys);
     const seen = context.failover.forwarder.revisionSeenBy(call);
     call.respond(
       encodeMessage(LeaseTimeToLiveResponseSchema, {
@@ -124,11 +145,17 @@ function timeToLive(context: RpcContext, call: ServerStream, bytes: Buffer): voi
         keys: times.keys.map(bytesFromLatin1),
       }),
     );
+  };
+  const times = promised<LeaseAnswer>((asked) =>
+    member.leases.times(request.ID, request.keys, asked, call),
+  ).catch((error: unknown) => {
+    // The leader may report an unknown lease as an error, but clients expect TTL -1 (LE-05).
+    if (error === errors.LeaseNotFound) return NO_LEASE;
+    throw error;
   });
-  // The leader may report an unknown lease as an error, but clients expect TTL -1 (LE-05).
-  const refused = (error: EtcdError): void =>
-    error === errors.LeaseNotFound ? waiter.done(NO_LEASE) : waiter.refused(error);
-  member.leases.times(request.ID, request.keys, { done: waiter.done, refused }, call);
+  // The leader's answer is current, so the permissions must be too. Both requests run at once.
+  const caughtUp = promised<void>((asked) => member.readIndex(asked, call));
+  attempt(context, call, async () => respond((await Promise.all([times, caughtUp]))[0]));
 }
 
 function leases(context: RpcContext, call: ServerStream): void {
