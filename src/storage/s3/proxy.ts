@@ -1,4 +1,5 @@
 /** Reads the proxy environment variables, and provides an HTTPS agent for proxy tunnels. */
+import type { Agent } from "node:http";
 import type { RequestOptions } from "node:https";
 import type { Duplex } from "node:stream";
 import { bypassesProxy } from "#host/outbound";
@@ -6,6 +7,7 @@ import { Failure } from "./failure.ts";
 import { type Env, variable } from "./settings.ts";
 
 // Avoid `import`, which would also load Node.js's whole fetch implementation.
+const http = process.getBuiltinModule("node:http");
 const https = process.getBuiltinModule("node:https");
 
 /** The timeout for connecting, opening the tunnel and the TLS handshake, in total. */
@@ -32,6 +34,29 @@ export function proxyVariables(env: Env, target: URL): Record<string, string> | 
 }
 
 /**
+ * Runs `connect` with NODE_TLS_REJECT_UNAUTHORIZED unset. An agent's options do not apply to its
+ * connection to an HTTPS proxy, so that variable alone decides whether the proxy is verified.
+ */
+function verifyingProxy<T>(connect: () => T): T {
+  const given = process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
+  delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
+  try {
+    return connect();
+  } finally {
+    if (given !== undefined) process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = given;
+  }
+}
+
+/** Sends plain HTTP requests through a proxy. */
+export class ProxyAgent extends http.Agent {
+  override createConnection(
+    ...given: Parameters<Agent["createConnection"]>
+  ): ReturnType<Agent["createConnection"]> {
+    return verifyingProxy(() => super.createConnection(...given));
+  }
+}
+
+/**
  * Works around two Node.js problems. When a proxy refuses a tunnel, Node.js leaves the connection
  * open with no error listener, so a reset becomes an uncaught exception. It also never closes a
  * tunnel whose TLS handshake hangs.
@@ -48,7 +73,7 @@ export class TunnelAgent extends https.Agent {
       if (error !== null) socket.destroy();
       done?.(error, stream);
     };
-    const socket = super.createConnection(options, opened) as Duplex;
+    const socket = verifyingProxy(() => super.createConnection(options, opened)) as Duplex;
     const limit = setTimeout(() => socket.destroy(), OPEN_MS_MAX).unref();
     const settle = (): void => {
       clearTimeout(limit);

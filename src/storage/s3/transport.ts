@@ -9,7 +9,7 @@ import { NameLookup, trusting } from "#host/outbound";
 import { waitAtMost, yieldToLoop } from "#io";
 import { holdingTimers } from "#host";
 import { Failure, invalidResponse } from "./failure.ts";
-import { proxyVariables, TunnelAgent } from "./proxy.ts";
+import { ProxyAgent, proxyVariables, TunnelAgent } from "./proxy.ts";
 import { sendQueueBytes } from "./send-queue.ts";
 import type { Env } from "./settings.ts";
 import { unlessAborted } from "./waiting.ts";
@@ -94,10 +94,16 @@ export class Transport {
     if (agent !== undefined) return agent;
     const options = { keepAlive: true, timeout: IDLE_MS, lookup: this.#names.lookup, proxyEnv };
     const TlsAgent = proxyEnv === undefined ? https.Agent : TunnelAgent;
+    const PlainAgent = proxyEnv === undefined ? http.Agent : ProxyAgent;
     agent =
       url.protocol === "https:"
-        ? new TlsAgent({ ...options, secureContext: createSecureContext(trusting(this.#ca)) })
-        : new http.Agent(options);
+        ? new TlsAgent({
+            ...options,
+            // The default would come from NODE_TLS_REJECT_UNAUTHORIZED.
+            rejectUnauthorized: true,
+            secureContext: createSecureContext(trusting(this.#ca)),
+          })
+        : new PlainAgent(options);
     this.#agents.set(key, agent);
     return agent;
   }

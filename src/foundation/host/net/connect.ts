@@ -36,7 +36,15 @@ function connectTls(where: ConnectionOptions, options: ConnectionOptions = NO_OP
     secureContext = tls.createSecureContext({ ...options, ...trust });
     contexts.set(options, secureContext);
   }
-  return tls.connect({ ...where, ALPNProtocols: ["h2"], ...options, secureContext });
+  // Always set this option: its default comes from NODE_TLS_REJECT_UNAUTHORIZED.
+  const rejectUnauthorized = options.rejectUnauthorized !== false;
+  return tls.connect({
+    ...where,
+    ALPNProtocols: ["h2"],
+    ...options,
+    rejectUnauthorized,
+    secureContext,
+  });
 }
 
 /**

@@ -20,7 +20,7 @@ import { failureOf, HostError } from "../system/host-error.ts";
 import type { Credentials, PortCredentials } from "../pki/port-credentials.ts";
 import { readRevokedSerials, serialKey } from "../credentials/revocations.ts";
 import { protocolOptions, type TlsProtocol } from "./tls-names.ts";
-import { refuseEncryptedKey, trusting } from "../credentials/trust-store.ts";
+import { refuseEncryptedKey, trustingOnPorts } from "../credentials/trust-store.ts";
 import { holdingTimers } from "../system/timers.ts";
 import { nodeTls } from "./node-tls.ts";
 
@@ -153,7 +153,7 @@ export class TlsMaterial {
     const secureOptions = mayRevoke || this.keepsChains ? constants.SSL_OP_NO_TICKET : 0;
     loaded.serverContext ??= nodeTls().createSecureContext({
       ...loaded.identity,
-      ...(this.asksForCertificate && trusting(loaded.ca)),
+      ...(this.asksForCertificate && trustingOnPorts(loaded.ca)),
       secureOptions,
       honorCipherOrder: true,
       sessionIdContext: "holdfast",
@@ -165,12 +165,10 @@ export class TlsMaterial {
   alsoTrusting(material: TlsMaterial): SecureContext {
     const [loaded, other] = [this.#loaded, material.#loaded];
     if (loaded.combined?.other === other) return loaded.combined.context;
-    const own = this.asksForCertificate
-      ? (trusting(loaded.ca).ca ?? nodeTls().rootCertificates)
-      : [];
+    const own = this.asksForCertificate ? (trustingOnPorts(loaded.ca).ca ?? []) : [];
     const context = nodeTls().createSecureContext({
       ...loaded.identity,
-      ...trusting([own, other.ca ?? []].flat()),
+      ...trustingOnPorts([own, other.ca ?? []].flat()),
       secureOptions: constants.SSL_OP_NO_TICKET,
       honorCipherOrder: true,
       sessionIdContext: "holdfast",
@@ -189,7 +187,7 @@ export class TlsMaterial {
     const loaded = this.#loaded;
     loaded.clientContext ??= nodeTls().createSecureContext({
       ...loaded.identity,
-      ...trusting(loaded.ca),
+      ...trustingOnPorts(loaded.ca),
     });
     return loaded.clientContext;
   }
