@@ -40,7 +40,7 @@ export interface Policy {
    * this member, and only its internal calls are forwarded.
    */
   readonly hasSteps?: boolean;
-  /** Whether requests carry a password. If so, a TLS request is forwarded only over TLS. */
+  /** Whether requests carry a password. If so, a TLS request needs a verified peer. */
   readonly hasPassword?: boolean;
   /**
    * Whether calls count toward the user's request rate. False for administration, and for methods

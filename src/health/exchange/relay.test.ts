@@ -33,6 +33,7 @@ test("relay: the first member that can answer sees the client, whose password ne
     http,
     () => urls,
     () => ["leaf"],
+    true,
   );
   const routes = relay.withClusterReport(relay.unlessRefused(ECHO));
   const peer = { address: "client:1", isTls: true, certificateCommonName: "zoë" };

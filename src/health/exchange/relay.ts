@@ -95,10 +95,20 @@ export class Relay {
   readonly #http: HttpClient;
   readonly #memberUrls: () => readonly string[];
   readonly #chainOf: ChainOf;
+  readonly #verifiesPeers: boolean;
   #relays = 0;
 
-  /** `memberUrls` returns the peer URLs of the members to forward to, in the order to try them. */
-  constructor(http: HttpClient, memberUrls: () => readonly string[], chainOf: ChainOf) {
+  /**
+   * `memberUrls` returns the peer URLs of the members to forward to, in the order to try them.
+   * `verifiesPeers` is false if `http` accepts any certificate, as with --peer-auto-tls.
+   */
+  constructor(
+    http: HttpClient,
+    memberUrls: () => readonly string[],
+    chainOf: ChainOf,
+    verifiesPeers: boolean,
+  ) {
+    this.#verifiesPeers = verifiesPeers;
     this.#http = http;
     this.#memberUrls = memberUrls;
     this.#chainOf = chainOf;
@@ -159,6 +169,9 @@ export class Relay {
     const authorization = wantsPicture ? headers["authorization"] : undefined;
     if (authorization !== undefined && isTls && url.startsWith("http:")) {
       throw new Error("credentials that came over TLS are not sent to a peer port without TLS");
+    }
+    if (authorization !== undefined && isTls && !this.#verifiesPeers) {
+      throw new Error("credentials that came over TLS are not sent to an unverified peer");
     }
     const client = { address, isTls, name, chain: this.#chainOf(peer), wantsPicture };
     const answerTimeoutMs = wantsPicture ? ANSWER_MS : ADMISSION_MS;

@@ -271,11 +271,11 @@ export class Failover {
 
   /**
    * Where this call can be forwarded. A call is forwarded at most once, and a secret that arrived
-   * over TLS is never forwarded without TLS.
+   * over TLS is forwarded only to a peer that TLS has verified.
    */
   #reachOf(call: ServerCall): Reach {
     this.#updateSearch();
-    if (call.peer.isTls && this.#search.link?.isTls === false && this.#hasSecret(call))
+    if (call.peer.isTls && this.#search.link?.isVerified === false && this.#hasSecret(call))
       return "nobody";
     return originOf(call) === undefined ? this.#search.reach : "nobody";
   }

@@ -27,7 +27,8 @@ export class PeerLink {
   silentTicks = 0;
   /** How long it took to connect, in heartbeat intervals. */
   dialTicks = 0;
-  isTls = false;
+  /** Whether the link has TLS, and the peer's certificate was verified. */
+  isVerified = false;
   readonly #onChange: () => void;
   #client: GrpcClient | undefined;
   #statusCall: ClientCall | undefined;
@@ -55,7 +56,7 @@ export class PeerLink {
   #open(group: ClientGroup, connection: Connection): void {
     if (this.phase !== "dialing") return connection.destroy();
     this.dialTicks = this.silentTicks;
-    this.isTls = connection.peer.isTls;
+    this.isVerified = connection.peer.certificateCommonName !== undefined;
     this.#client = group.open(connection, { authority: "peer", limits: LIMITS });
     const call = this.#client.stream(STATUS_PATH);
     this.#statusCall = call;

@@ -193,6 +193,8 @@ class PeerAgent extends Agent {
       ...(address.kind === "tcp" && { checkServerIdentity: () => undefined }),
     });
     await connected(socket, "secureConnect", timeoutMs);
+    // Even a chain that Node.js trusts proves nothing here, because its name was not checked.
+    if (isUnverified === true) socket.authorized = false;
     if (tls === undefined || isUnverified === true) return socket;
     const host = address.kind === "tcp" ? (serverName ?? address.host) : undefined;
     const chain = presentedChain(socket);

@@ -209,7 +209,12 @@ export class ProcessHost implements MemberHost {
     const etcdserver = serverVersionOf(config.minorVersion);
     const routes = standbyRoutes(agent(), publicHostId, { etcdserver, holdfast: HOLDFAST_VERSION });
     const { cors: corsOrigins, "host-whitelist": hostWhitelist } = config.flags;
-    const relay = new Relay(peerPorts.http, () => agent().overview().memberUrls(), keptChainOf);
+    const relay = new Relay(
+      peerPorts.http,
+      () => agent().overview().memberUrls(),
+      keptChainOf,
+      !peerPorts.isUnverified,
+    );
     const withHealth = relay.withClusterReport(relay.unlessRefused(routes));
     clientListener.answer(withAccessControl({ corsOrigins, hostWhitelist }, withHealth));
     metricsListener.answer(relay.unlessRefused(routes));

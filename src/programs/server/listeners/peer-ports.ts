@@ -31,6 +31,8 @@ export interface PeerPorts {
   openClient(): HttpClient;
   readonly tls: TlsMaterial | undefined;
   readonly diallingTls: TlsMaterial | undefined;
+  /** Whether `http` accepts any certificate (--peer-auto-tls). */
+  readonly isUnverified: boolean;
   /**
    * The cluster secret. The client ports use it too, but the peer ports own it since they stay open
    * longer.
@@ -101,6 +103,7 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
     openClient,
     tls: pair?.listening,
     diallingTls: pair?.dialling,
+    isUnverified: pair?.isSelfSigned === true,
     secret,
     dialled: dialled.outcomes,
     open: (opened) => {
