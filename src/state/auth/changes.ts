@@ -194,7 +194,7 @@ function grantPermission(
   const granted = { type: perm.permType, key, rangeEnd };
   const permissions = [...role.permissions];
   // As in etcd, look only at the first permission with this key. Replace it if its range end
-  // matches too, and otherwise add a new permission.
+  // matches too, and otherwise add a new permission. grants.ts makes up for that before proposing.
   const first = permissions.findIndex((other) => other.key === key);
   if (permissions[first]?.rangeEnd === rangeEnd) permissions[first] = granted;
   else permissions.splice(permissions.findLastIndex((other) => other.key <= key) + 1, 0, granted);

@@ -106,4 +106,6 @@ export interface MemberNegotiation {
   releaseOf(id: bigint): PeerRelease | undefined;
   /** The members that may not support `feature`. Propose its entries only if there are none. */
   blockingMembers(feature: FeatureName): BlockingMember[];
+  /** Whether a member is known to run etcd. */
+  readonly hasEtcd: boolean;
 }

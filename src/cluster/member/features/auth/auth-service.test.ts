@@ -39,7 +39,7 @@ function setUp() {
       },
     },
     barrier: { readIndex: (waiter: { done(): void }) => waiter.done() },
-    negotiation: { blockingMembers: () => world.blockingMembers },
+    negotiation: { blockingMembers: () => world.blockingMembers, hasEtcd: false },
     clock: new ManualTime(),
     digests: systemDigests,
     entropy: systemEntropy,

@@ -3,7 +3,14 @@
  * issued and resolved here. Users, roles and permissions are in auth/, inside the state machine.
  */
 import type { ApplyResponse, Machine } from "#apply";
-import { ANONYMOUS, type Authorizer, type AuthReader, type Caller } from "#auth";
+import {
+  ANONYMOUS,
+  type Authorizer,
+  type AuthReader,
+  type Caller,
+  planGrant,
+  unloweredPermissions,
+} from "#auth";
 import { formatId } from "#datadir";
 import { Code, EtcdError, errors } from "#errors";
 import type { Clock, Digests, Entropy, Logger, TokenRejection } from "#io";
@@ -89,7 +96,7 @@ export interface AuthServiceOptions {
   readonly driver: { readonly nowMs: number };
   readonly proposer: Pick<Proposer, "propose">;
   readonly barrier: Pick<ReadBarrier, "readIndex">;
-  readonly negotiation: Pick<MemberNegotiation, "blockingMembers">;
+  readonly negotiation: Pick<MemberNegotiation, "blockingMembers" | "hasEtcd">;
   readonly clock: Clock;
   readonly digests: Digests;
   readonly entropy: Entropy;
@@ -118,6 +125,7 @@ export class AuthService implements MemberAuth {
     this.#tokenLog = new RejectionLog(options.logger, clock);
     this.#passwordLog = new RejectionLog(options.logger, clock);
     this.#warnIfSuspended();
+    this.#warnOfUnloweredPermissions();
   }
 
   get store(): AuthReader {
@@ -279,7 +287,34 @@ export class AuthService implements MemberAuth {
 
   async change(request: AuthRequest, caller: Caller, call?: Presence): Promise<void> {
     this.#requireSupport();
-    await this.#propose(request, caller, undefined, call);
+    if (request.type === "roleGrantPermission") await this.#grant(request, caller, call);
+    else await this.#propose(request, caller, undefined, call);
+  }
+
+  /** Grants a permission so that it replaces the role's permission for the same range. */
+  async #grant(
+    request: AuthRequest<"roleGrantPermission">,
+    caller: Caller,
+    call?: Presence,
+  ): Promise<void> {
+    const { name, perm } = request;
+    const grant = (): Promise<number> => this.#propose(request, caller, undefined, call);
+    if (perm === undefined) return void (await grant());
+    const { key, rangeEnd, permType: type } = perm;
+    const wanted = { type, key: key.toString("latin1"), rangeEnd: rangeEnd.toString("latin1") };
+    const plan = (): ReturnType<typeof planGrant> => {
+      const role = this.store.role(name);
+      return role ? planGrant(role, wanted, this.#options.negotiation.hasEtcd) : "grant";
+    };
+    if (plan() === "grant") await grant();
+    // This also covers a grant that a concurrent change has turned into a duplicate.
+    if (plan() !== "replace") return;
+    const revoke = { type: "roleRevokePermission", role: name, key, rangeEnd } as const;
+    await this.#propose(revoke, caller, undefined, call).catch((error: unknown) => {
+      if (error !== errors.PermissionNotGranted) throw error;
+    });
+    // Do not stop halfway because the client has gone.
+    await this.#propose(request, caller);
   }
 
   /** Throws if a member lacks authentication: Holdfast 0.1.0 would skip auth entries. */
@@ -363,6 +398,7 @@ export class AuthService implements MemberAuth {
       (name) => !this.store.isEnabled || !this.#hasPassword(name, before.user(name)?.passwordHash),
     );
     this.#warnIfSuspended();
+    this.#warnOfUnloweredPermissions();
     this.#notify();
   }
 
@@ -376,6 +412,19 @@ export class AuthService implements MemberAuth {
       "authentication is not enforced: this store was restored with --without-auth, and any " +
         "client can read and write every key; run `holdfast ctl auth enable` to enforce its " +
         "users and roles, or `holdfast ctl auth disable` to end this warning",
+    );
+  }
+
+  #warnOfUnloweredPermissions(): void {
+    const roles = this.store.roleNames().filter((name) => {
+      const role = this.store.role(name);
+      return role !== undefined && unloweredPermissions(role).length > 0;
+    });
+    if (roles.length === 0) return;
+    this.#options.logger.warn(
+      "a role has two permissions for one range, and the wider one still applies; find the range " +
+        "with `holdfast ctl role get`, and grant the intended permission again",
+      { roles: roles.join() },
     );
   }
 
