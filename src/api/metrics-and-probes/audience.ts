@@ -1,6 +1,6 @@
 /** Identifies the caller of an endpoint whose content depends on the caller's privileges. */
 import { type Caller, parseBasicAuth } from "#auth";
-import { errors } from "#errors";
+import { EtcdError, errors } from "#errors";
 import { type HttpRequest, type HttpResponse, plainResponse } from "#io";
 import type { MemberAuth } from "#member";
 import { requesterOf } from "#scheduler";
@@ -43,6 +43,6 @@ async function callerOf(auth: MemberAuth, request: HttpRequest, header: string):
   const token = header.replace(/^Bearer /, "");
   await auth.prepare(token, requesterOf(request.peer));
   const caller = auth.callerOf(token, request.peer.address);
-  if (caller === undefined) throw errors.InvalidAuthToken;
+  if (caller instanceof EtcdError) throw errors.InvalidAuthToken;
   return caller;
 }

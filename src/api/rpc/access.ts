@@ -4,12 +4,13 @@
  */
 import { ANONYMOUS, type Caller } from "#auth";
 import type { Key } from "#base";
-import { type EtcdError, errors } from "#errors";
+import { EtcdError, errors } from "#errors";
 import type { ServerCall } from "#grpc";
 import { identityOfPeer } from "#io";
 import type { MemberAuth } from "#member";
 import type { RangeRequest, RequestOp, TxnRequest } from "#wire";
 import { originOf } from "./failover/protocol.ts";
+import { uninvertedEnd, uninvertRanges } from "./inverted-ranges.ts";
 import type { Policy } from "./policy.ts";
 
 type Range = Pick<RangeRequest, "key" | "rangeEnd">;
@@ -29,10 +30,13 @@ export class AccessControl {
     this.#trustsCertificates = trustsCertificates;
   }
 
-  /** A promise to await before `callerOf` can resolve the call's token; undefined if not needed. */
-  prepare(call: ServerCall): Promise<void> | undefined {
+  /**
+   * A promise to await before `callerOf` can resolve the call's token; undefined if not needed. If
+   * the call is forwarded, it does not wait for log entries, which this member may never get.
+   */
+  prepare(call: ServerCall, isForwarded = false): Promise<void> | undefined {
     const token = tokenOf(call);
-    return token === undefined ? undefined : this.#auth.prepare(token, call);
+    return token === undefined ? undefined : this.#auth.prepare(token, call, !isForwarded);
   }
 
   /**
@@ -44,7 +48,7 @@ export class AccessControl {
     const token = tokenOf(call);
     if (token !== undefined) {
       const caller = this.#auth.callerOf(token, call.peer.address);
-      if (caller === undefined) throw errors.InvalidAuthToken;
+      if (caller instanceof EtcdError) throw caller;
       return caller;
     }
     return this.#certifiedCallerOf(call);
@@ -125,32 +129,23 @@ export class AccessControl {
   }
 
   /** Checks read permission for a range. Call it just before reading, after any ReadIndex round. */
-  requireRange(call: ServerCall, { key, rangeEnd }: Range): void {
+  requireRange(call: ServerCall, range: Range): Caller {
     const caller = this.callerOf(call);
-    const denial = this.#auth.authorizer.checkRange(caller, "read", key, rangeEnd);
-    this.#deny(call, caller, denial ?? this.#checkRevision(caller));
+    const { authorizer } = this.#auth;
+    this.#deny(
+      call,
+      caller,
+      authorizer.checkRange(caller, "read", range.key, uninvertedEnd(range)),
+    );
+    return caller;
   }
 
   /** Checks the permissions of a read-only transaction. */
   requireTxn(call: ServerCall, txn: TxnRequest): void {
     const caller = this.callerOf(call);
-    const denial = this.#auth.authorizer.checkKeys(caller, { kind: "txn", txn });
-    this.#deny(call, caller, denial ?? this.#checkRevision(caller));
-  }
-
-  /**
-   * Refuses a read if its token's auth revision differs from the auth store's, which can happen
-   * with a JWT issued before a restore. As in etcd, writes and watches accept such a token.
-   */
-  #checkRevision({ authRevision }: Caller): EtcdError | undefined {
-    const isCurrent = authRevision === 0 || authRevision === this.#auth.store.revision;
-    return isCurrent ? undefined : errors.AuthOldRevision;
-  }
-
-  requireWatch(call: ServerCall, { key, rangeEnd }: Range): Caller {
-    const caller = this.callerOf(call);
-    this.#deny(call, caller, this.#auth.authorizer.checkRange(caller, "read", key, rangeEnd));
-    return caller;
+    const op = { kind: "txn", txn } as const;
+    uninvertRanges(op);
+    this.#deny(call, caller, this.#auth.authorizer.checkKeys(caller, op));
   }
 
   /**

@@ -8,6 +8,7 @@ import type { ServerCall } from "#grpc";
 import type { Waiter } from "#member";
 import type { RequestOp } from "#wire";
 import { afterReadIndex, proposerOf, type RpcContext } from "./context.ts";
+import { uninvertRanges } from "./inverted-ranges.ts";
 
 type Write = Extract<RequestOp, { kind: "put" | "deleteRange" | "txn" }>;
 
@@ -18,6 +19,7 @@ export function proposeWrite(
   waiter: Waiter<ApplyResponse>,
 ): void {
   const { access, member } = context;
+  uninvertRanges(write);
   const caller = proposerOf(context, call);
   if (member.auth.authorizer.checkKeys(caller, write) === undefined) {
     return member.propose(write, waiter, caller, call);

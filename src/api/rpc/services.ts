@@ -7,7 +7,7 @@ import { assert, ByteWriter } from "#base";
 import type { Method, ServerStream } from "#grpc";
 import type { HttpRequest } from "#io";
 import { isReady, isStall } from "#member";
-import { AccessControl, isSigned, tokenOf } from "./access.ts";
+import { AccessControl } from "./access.ts";
 import { AUTH } from "./auth.ts";
 import { ClientVersions } from "./client-versions.ts";
 import { Failover, type LocalMethod } from "./failover/failover.ts";
@@ -186,10 +186,7 @@ function callServer(
         : gate.stream(call, method, request);
       if (refusal !== undefined) return failCall(call, refusal);
       addIncarnation(context, call);
-      // Leave a simple token for the peer to resolve: a forwarding member may never apply the entry
-      // that issued the token.
-      const isResolvedThere = gate.isForwarded(call, method) && !isSigned(tokenOf(call));
-      const preparing = isResolvedThere ? undefined : access.prepare(call);
+      const preparing = access.prepare(call, gate.isForwarded(call, method));
       if (preparing === undefined) admit(call, request);
       else afterPreparing(context, call, preparing, () => admit(call, request));
     } catch (error) {

@@ -143,7 +143,7 @@ class WatchCall implements MovingSink {
   #authorize(range: WatchedKeys): Watcher | undefined {
     const { access, audit, member } = this.#context;
     try {
-      const { username } = access.requireWatch(this.#call, range);
+      const { username } = access.requireRange(this.#call, range);
       return { username, authRevision: member.auth.store.revision };
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;

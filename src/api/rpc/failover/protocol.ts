@@ -31,7 +31,7 @@ export type PeerStatus = Infer<typeof PEER_STATUS>;
  */
 export const SESSION = object({
   token: string,
-  owner: object({ username: string, passwordHash: string }),
+  owner: object({ username: string, passwordHash: string, authRevision: count.optional() }),
 });
 export type Session = Infer<typeof SESSION>;
 

@@ -87,10 +87,12 @@ test("AuthService: a simple token stays valid while it is used, and expires when
   await enable();
   const token = await service.login("root", "pw", never);
   assert.match(token, /^[a-zA-Z]{16}\.3$/);
-  const users = [900, 1_800, 2_900].map(
-    (nowMs) => ((world.nowMs = nowMs), service.callerOf(token, "client")?.username),
-  );
-  assert.deepEqual(users, ["root", "root", undefined]);
+  const users = [900, 1_800, 2_900].map((nowMs) => {
+    world.nowMs = nowMs;
+    const caller = service.callerOf(token, "client");
+    return "username" in caller ? caller.username : caller;
+  });
+  assert.deepEqual(users, ["root", "root", errors.InvalidAuthToken]);
 });
 
 test("AuthService: a login gets no token if the password changes while it is in progress", async () => {
@@ -111,7 +113,7 @@ test("AuthService: a snapshot with a new password invalidates old tokens, and no
   let changes = 0;
   service.onChange(() => void (changes += 1));
   replace(other.service.store as AuthStore);
-  assert.deepEqual([service.callerOf(token, "client"), changes], [undefined, 1]);
+  assert.deepEqual([service.callerOf(token, "client"), changes], [errors.InvalidAuthToken, 1]);
 });
 
 test("Passwords: a flood of guesses is checked one at a time from a bounded queue, skipping canceled calls", async () => {

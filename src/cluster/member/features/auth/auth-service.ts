@@ -33,6 +33,8 @@ export interface TokenOwner {
   readonly username: string;
   /** The user's password hash. A new password revokes the token. */
   readonly passwordHash: string;
+  /** The sender's auth revision, at which the token is valid. Holdfast 0.7.0 does not send it. */
+  readonly authRevision?: number | undefined;
 }
 
 /** Authentication. Promises reject with an EtcdError. */
@@ -41,27 +43,27 @@ export interface MemberAuth {
   readonly store: AuthReader;
   readonly authorizer: Authorizer;
   /**
-   * The caller that a token identifies. For an invalid token, logs the cause and returns undefined.
-   * Call `prepare` first.
+   * The caller that a token identifies. For an invalid token, logs the cause and returns the
+   * error. Call `prepare` first.
    */
-  callerOf(token: string, remoteAddress: string): Caller | undefined;
+  callerOf(token: string, remoteAddress: string): Caller | EtcdError;
   /** The user of a valid token. Unlike `callerOf`, it neither logs nor restarts the token's TTL. */
   userOf(token: string): string | undefined;
   /** The owner of a valid simple token. Restarts the token's TTL. */
   ownerOf(token: string): TokenOwner | undefined;
   /**
-   * Accepts a simple token that is valid on another member, unless the user's password hash is
-   * different on this member.
+   * Accepts a simple token that is valid on another member, unless this member knows that it has
+   * been revoked, or cannot rule that out.
    */
   adopt(token: string, owner: TokenOwner): void;
   /** Logs that a request was refused because its token was issued at another auth revision. */
   logOutdated(caller: Caller, remoteAddress: string): void;
   /**
    * Does the asynchronous work that `callerOf` depends on. It verifies a new JWT's signature, or
-   * waits until the entry that issued a simple token is applied. Returns undefined if there is
-   * nothing to wait for.
+   * catches up with the member that issued the token, unless `mayCatchUp` is false. Returns
+   * undefined if there is nothing to wait for.
    */
-  prepare(token: string, requester?: Requester): Promise<void> | undefined;
+  prepare(token: string, requester?: Requester, mayCatchUp?: boolean): Promise<void> | undefined;
   /**
    * Checks the password and resolves to a new token. A queued password check is skipped if
    * `isAbandoned` returns true.
@@ -113,15 +115,21 @@ export class AuthService implements MemberAuth {
   readonly #passwordLog: RejectionLog;
   readonly #listeners = new Set<() => void>();
   #sweepAtMs = 0;
-  /** The index of the entry that last disabled authentication, and so revoked all tokens. */
-  #disabledIndex = 0;
+  /**
+   * Disabling authentication revokes all tokens, but the store does not record when that happened.
+   * This member has applied every change since this auth revision itself, and none was a disable.
+   * A token that is only known to have been valid at an earlier revision is refused.
+   */
+  #validFromRevision: number;
 
   constructor(options: AuthServiceOptions) {
     this.#options = options;
     const { auth, clock, digests, entropy } = options;
     this.#passwords = new Passwords(auth.hasher, digests, entropy);
     this.#simple = new SimpleTokens(auth.simpleTokenTtlMs);
-    this.#signed = auth.signer && new SignedTokens(auth.signer, clock, digests);
+    this.#validFromRevision = this.store.revision;
+    this.#signed =
+      auth.signer && new SignedTokens(auth.signer, clock, digests, () => this.#validFromRevision);
     this.#tokenLog = new RejectionLog(options.logger, clock);
     this.#passwordLog = new RejectionLog(options.logger, clock);
     this.#warnIfSuspended();
@@ -143,28 +151,35 @@ export class AuthService implements MemberAuth {
 
   /* Tokens */
 
-  callerOf(token: string, remoteAddress: string): Caller | undefined {
+  callerOf(token: string, remoteAddress: string): Caller | EtcdError {
     const found = this.#signed?.callerOf(token, this.store) ?? this.#simpleCallerOf(token);
+    if ("outdated" in found) {
+      this.logOutdated(found.outdated, remoteAddress);
+      return errors.AuthOldRevision;
+    }
     if (!("cause" in found)) return found;
     this.#tokenLog.warn("invalid auth token", { ...found, "remote-addr": remoteAddress });
-    return undefined;
+    return errors.InvalidAuthToken;
   }
 
   userOf(token: string): string | undefined {
     const found = this.#signed?.callerOf(token, this.store);
     if (found === undefined) return this.#simple.userOf(token, this.#options.driver.nowMs);
+    if ("outdated" in found) return found.outdated.username;
     return "cause" in found ? undefined : found.username;
   }
 
   ownerOf(token: string): TokenOwner | undefined {
     const user = this.store.user(this.#simple.use(token, this.#options.driver.nowMs) ?? "");
-    return user && { username: user.name, passwordHash: user.passwordHash.toString("latin1") };
+    if (user === undefined) return undefined;
+    const passwordHash = user.passwordHash.toString("latin1");
+    return { username: user.name, passwordHash, authRevision: this.store.revision };
   }
 
-  adopt(token: string, { username, passwordHash }: TokenOwner): void {
+  adopt(token: string, { username, passwordHash, authRevision = 0 }: TokenOwner): void {
     const { nowMs } = this.#options.driver;
     if (!this.store.isEnabled || this.#simple.use(token, nowMs) !== undefined) return;
-    if ((tokenIndexOf(token) ?? 0) <= this.#disabledIndex) return;
+    if (authRevision < this.#validFromRevision) return;
     if (!this.#hasPassword(username, Buffer.from(passwordHash, "latin1"))) return;
     this.#simple.add(token, username, nowMs);
   }
@@ -189,11 +204,15 @@ export class AuthService implements MemberAuth {
     });
   }
 
-  prepare(token: string, requester?: Requester): Promise<void> | undefined {
+  prepare(token: string, requester?: Requester, mayCatchUp = true): Promise<void> | undefined {
     const signed = this.#signed;
     if (signed !== undefined) {
+      const catchUp = (): Promise<void> | undefined =>
+        mayCatchUp && signed.isAhead(token, this.store) ? this.#catchUp(requester) : undefined;
       // Verify the JWT even if auth is disabled: it may be enabled before the call is authorized.
-      return signed.needsVerification(token) ? signed.verify(token, requester) : undefined;
+      return signed.needsVerification(token)
+        ? signed.verify(token, requester).then(catchUp)
+        : catchUp();
     }
     const { state, driver } = this.#options;
     if (!this.store.isEnabled || this.#simple.use(token, driver.nowMs) !== undefined) {
@@ -201,7 +220,7 @@ export class AuthService implements MemberAuth {
     }
     // Another member may have issued the token in an entry that is not applied here yet.
     const isAhead = (tokenIndexOf(token) ?? 0) > state.current.machine.appliedIndex;
-    return isAhead ? this.#catchUp(requester) : undefined;
+    return isAhead && mayCatchUp ? this.#catchUp(requester) : undefined;
   }
 
   #catchUp(requester: Requester | undefined): Promise<void> {
@@ -364,7 +383,7 @@ export class AuthService implements MemberAuth {
         );
       case "disable":
         logger.info("disabled authentication");
-        this.#disabledIndex = index;
+        this.#validFromRevision = this.store.revision;
         return this.#simple.revoke(() => true);
       case "enable":
         logger.info("enabled authentication");
@@ -394,8 +413,13 @@ export class AuthService implements MemberAuth {
 
   /** Revokes outdated tokens after a snapshot, which may hold auth changes never applied here. */
   storeReplaced(before: AuthReader): void {
+    const hasChanged = this.store.revision !== before.revision;
+    if (hasChanged) this.#validFromRevision = this.store.revision;
     this.#simple.revoke(
-      (name) => !this.store.isEnabled || !this.#hasPassword(name, before.user(name)?.passwordHash),
+      (name) =>
+        hasChanged ||
+        !this.store.isEnabled ||
+        !this.#hasPassword(name, before.user(name)?.passwordHash),
     );
     this.#warnIfSuspended();
     this.#warnOfUnloweredPermissions();

@@ -20,11 +20,18 @@ interface Verified {
   readonly caller: Caller;
   readonly passwordId: string | undefined;
   readonly expiresAtMs: number;
-  /** The user at the last auth revision at which the password was found to be unchanged. */
+  /** The user at the last auth revision at which the token was found to be valid. */
   renewed?: Caller;
 }
 
+/** A token with a good signature that a change of users or roles has ended, or may have. */
+export interface Outdated {
+  readonly outdated: Caller;
+}
+
 export class SignedTokens {
+  /** Tokens of an earlier auth revision are outdated. See `AuthService.#validFromRevision`. */
+  readonly #validFromRevision: () => number;
   readonly #signer: TokenSigner;
   readonly #clock: Clock;
   readonly #digests: Digests;
@@ -32,7 +39,13 @@ export class SignedTokens {
   readonly #rejected = new Map<string, TokenRejection>();
   readonly #queue = new BoundedQueue(1, VERIFICATIONS_WAITING_MAX);
 
-  constructor(signer: TokenSigner, clock: Clock, digests: Digests) {
+  constructor(
+    signer: TokenSigner,
+    clock: Clock,
+    digests: Digests,
+    validFromRevision: () => number,
+  ) {
+    this.#validFromRevision = validFromRevision;
     this.#signer = signer;
     this.#clock = clock;
     this.#digests = digests;
@@ -63,15 +76,17 @@ export class SignedTokens {
   }
 
   /**
-   * Like a simple token, a JWT has its user's current permissions for as long as the password is
-   * unchanged. etcd refuses it after any change to users or roles, and some client libraries then
-   * fail until it expires. That still applies to a token that etcd has issued.
+   * Like a simple token, a JWT has its user's current permissions until the password changes or
+   * authentication is disabled. etcd refuses it for keys after any change to users or roles, and some
+   * client libraries then fail until it expires. That still applies to a token that etcd has issued.
    */
-  #currentCallerOf(known: Verified, users: Users): Caller {
+  #currentCallerOf(known: Verified, users: Users): Caller | Outdated {
     const { caller, passwordId } = known;
-    if (passwordId === undefined || caller.authRevision >= users.revision) return caller;
+    const outdated = { outdated: caller };
+    if (passwordId === undefined) return caller.authRevision > users.revision ? outdated : caller;
+    if (caller.authRevision < this.#validFromRevision()) return outdated;
     if (known.renewed?.authRevision === users.revision) return known.renewed;
-    if (passwordId !== this.#passwordIdOf(caller.username, users)) return caller;
+    if (passwordId !== this.#passwordIdOf(caller.username, users)) return outdated;
     known.renewed = { username: caller.username, authRevision: users.revision };
     return known.renewed;
   }
@@ -80,7 +95,7 @@ export class SignedTokens {
    * The caller that a token identifies, or a rejection if the token has expired or `verify` has not
    * accepted it.
    */
-  callerOf(token: string, users: Users): Caller | TokenRejection {
+  callerOf(token: string, users: Users): Caller | Outdated | TokenRejection {
     const known = this.#verified.get(token);
     if (known !== undefined) {
       if (this.#clock.wallMs() >= known.expiresAtMs) return { cause: "it has expired" };
@@ -90,6 +105,12 @@ export class SignedTokens {
       return { cause: `it is longer than ${TOKEN_CHARACTERS_MAX} characters` };
     }
     return this.#rejected.get(token) ?? { cause: "newer tokens have displaced it on this member" };
+  }
+
+  /** Whether the token is refused, but may become valid with entries that are not applied yet. */
+  isAhead(token: string, users: Users): boolean {
+    const found = this.callerOf(token, users);
+    return "outdated" in found && found.outdated.authRevision > users.revision;
   }
 
   needsVerification(token: string): boolean {
