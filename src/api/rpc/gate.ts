@@ -3,7 +3,8 @@
  *
  * While there is no leader, calls that require one are refused (FR-21). A learner refuses most
  * methods, unless it is a read replica (FR-25). A quarantined member refuses calls that use its
- * stored data (see integrity/).
+ * stored data (see integrity/). A restarted member that has not caught up refuses all calls that it
+ * cannot forward.
  */
 import { type EtcdError, errors } from "#errors";
 import type { ServerCall, ServerStream } from "#grpc";
@@ -105,6 +106,7 @@ export class Gate {
 
   #refusalOf(policy: Policy, request: Buffer): EtcdError | undefined {
     const { member } = this.#options;
+    if (member.servingReport.onlyForwards) return errors.NoConnection;
     const isLimited = member.isLearner && !member.replica.isServing;
     if (isLimited && !isForLearner(policy, request)) return errors.NotSupportedForLearner;
     const quarantine = quarantineErrorOf(member);

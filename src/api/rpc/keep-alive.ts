@@ -2,7 +2,7 @@
  * Serves Lease.LeaseKeepAlive streams. If this member stalls, its pending renewals are sent again
  * through a peer. That is safe because renewing a lease twice is harmless.
  */
-import { Code, type EtcdError } from "#errors";
+import { Code, type EtcdError, errors } from "#errors";
 import type { ClientCall, ServerStream } from "#grpc";
 import {
   decodeHeaderOf,
@@ -97,6 +97,7 @@ class KeepAliveCall implements MovableStream {
     // Do not send the renewal twice. On a quarantined member, which cannot check permissions, wait
     // for a peer to forward to; gate.ts ends the stream if no peer is found.
     if (renewal.isAskedHere || (member.isQuarantined && failover.keeps(call))) return;
+    if (member.servingReport.onlyForwards) throw errors.NoConnection;
     access.requireLeases(call, "write", [renewal.id]);
     renewal.isAskedHere = true;
     // The response header has the revision from before the renewal (LE-04).

@@ -125,6 +125,8 @@ class WatchCall implements MovingSink {
     // A quarantined member must not create a watch: the client would later resume from a revision
     // that may belong to another timeline.
     if (isLocal && quarantineErrorOf(member) === errors.MemberQuarantined) return this.ended();
+    if (isLocal && member.servingReport.onlyForwards)
+      return failCall(this.#call, errors.NoConnection);
     const range = rangeOf(request);
     this.#call.meter?.keys(range.key, range.rangeEnd);
     const watcher = isLocal ? this.#authorize(range) : NOBODY;

@@ -119,6 +119,7 @@ export class KeysApi {
     meter: CallMeter,
   ): Promise<Result> {
     const { method } = http;
+    if (this.#options.member.servingReport.onlyForwards) return errors.NoConnection;
     for (let attempt = 1; ; attempt += 1) {
       // The error `outdated` means that the auth settings changed meanwhile and nothing was
       // applied, so retry.

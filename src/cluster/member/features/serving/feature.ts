@@ -18,6 +18,11 @@ export interface ServingReport {
    * authenticate.
    */
   readonly forwardsAtStart: Promise<void>;
+  /**
+   * True from then until the member has caught up. It must serve no call itself meanwhile, because
+   * its users and roles are as old as its last run.
+   */
+  readonly onlyForwards: boolean;
 }
 
 export function openServingReport(core: Core): Feature<ServingReport> {
@@ -29,7 +34,12 @@ export function openServingReport(core: Core): Feature<ServingReport> {
   const committedAtStart = raft.committed;
   let forwardsEarly = false;
   return {
-    service: { forwardsAtStart },
+    service: {
+      forwardsAtStart,
+      get onlyForwards() {
+        return forwardsEarly && !lifecycle.isPublished;
+      },
+    },
     stored: undefined,
     tick: () => {
       if (lifecycle.isPublished || !hasServed || peerCalls.forwardsTo === undefined) return;
