@@ -1,9 +1,16 @@
 /** The dependencies and settings of the client port's gRPC services. */
 import type { Audit } from "#audit";
 import type { GrpcLimits } from "#grpc";
-import type { Clock, HttpRequest, HttpResponse, Logger, Timers } from "#io";
+import type { Clock, HttpRequest, HttpResponse, Logger, PeerInfo, Timers } from "#io";
 import type { Member } from "#member";
 import type { ClientMemory } from "#scheduler";
+
+export interface ForwardedCertificates {
+  /** The certificates that a client of this member presented, as text. Empty if there are none. */
+  chainOf(peer: PeerInfo): string;
+  /** Why this member's client port would refuse such a chain, or undefined if it would not. */
+  refusalOf(chain: string): string | undefined;
+}
 
 export interface RpcOptions {
   readonly member: Member;
@@ -21,6 +28,8 @@ export interface RpcOptions {
   readonly grpcLimits?: GrpcLimits;
   /** Whether a verified client certificate's common name is a user (`--client-cert-auth`). */
   readonly trustsCertificates: boolean;
+  /** Lets the serving member check the certificate of a forwarded call. Undefined: no client TLS. */
+  readonly certificates?: ForwardedCertificates | undefined;
   /** Limits the streams, watches and waiting calls of each client. Undefined: no limit. */
   readonly clientMemory?: ClientMemory | undefined;
   /** Serves an HTTP request that a peer forwarded. Returns undefined if no API here handles it. */

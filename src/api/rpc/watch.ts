@@ -16,7 +16,13 @@ import {
 } from "#wire";
 import { headerOf, type RpcContext } from "./context.ts";
 import { failCall, quarantineErrorOf } from "./status.ts";
-import { decodeNote, encodeNote, ForwardedCall, type WatchNote } from "./failover/protocol.ts";
+import {
+  CERTIFICATE_REFUSED,
+  decodeNote,
+  encodeNote,
+  ForwardedCall,
+  type WatchNote,
+} from "./failover/protocol.ts";
 import { type MovingSink, WatchSource } from "./failover/watch-source.ts";
 import { HeaderCache } from "./header-cache.ts";
 import { countEvents } from "./metering.ts";
@@ -182,6 +188,7 @@ class WatchCall implements MovingSink {
 
   lost(message: string): void {
     if (message === AUTH_ENABLED.message) failCall(this.#call, AUTH_ENABLED);
+    else if (message === CERTIFICATE_REFUSED.message) failCall(this.#call, CERTIFICATE_REFUSED);
     else this.#source.lost();
   }
 

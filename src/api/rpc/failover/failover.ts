@@ -13,7 +13,7 @@ import type { RpcOptions } from "../options.ts";
 import { failCall, isClusterCorrupt, WITHDRAWN } from "../status.ts";
 import { isSigned, tokenOf } from "../access.ts";
 import { forwardsItself, type Policy, type Scope, scopeOf, wantsLeader } from "../policy.ts";
-import { Forwarder } from "./forwarder.ts";
+import { FIELD_BYTES_MAX, Forwarder } from "./forwarder.ts";
 import type { PeerLink } from "./peer-link.ts";
 import { PeerSearch } from "./peer-search.ts";
 import { originOf } from "./protocol.ts";
@@ -276,6 +276,9 @@ export class Failover {
   #reachOf(call: ServerCall): Reach {
     this.#updateSearch();
     if (call.peer.isTls && this.#search.link?.isVerified === false && this.#hasSecret(call))
+      return "nobody";
+    // The peer must check the client's certificates, so they must fit.
+    if ((this.#options.certificates?.chainOf(call.peer).length ?? 0) > FIELD_BYTES_MAX)
       return "nobody";
     return originOf(call) === undefined ? this.#search.reach : "nobody";
   }

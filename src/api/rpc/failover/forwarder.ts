@@ -13,6 +13,7 @@ import type { RpcOptions } from "../options.ts";
 import { addIncarnation, failCall } from "../status.ts";
 import type { PeerLink } from "./peer-link.ts";
 import {
+  CHAIN_FIELD,
   decodeField,
   encodeField,
   ORIGIN_FIELD,
@@ -28,7 +29,7 @@ const PASSED_FIELDS = ["token", "authorization", "grpcgateway-accept"];
  * The size limit of a forwarded metadata value, so that a client cannot exceed the link's header
  * limit. Every valid token fits.
  */
-const FIELD_BYTES_MAX = 16 * 1024;
+export const FIELD_BYTES_MAX = 16 * 1024;
 /**
  * The most clients that are tracked as having seen forwarded responses. Beyond this limit, every
  * client is assumed to have seen them.
@@ -90,6 +91,8 @@ export class Forwarder {
       statusMs: link.status?.sentMs ?? 0,
     });
     const metadata = [ORIGIN_FIELD, origin];
+    const chain = this.#options.certificates?.chainOf(call.peer) ?? "";
+    if (chain !== "") metadata.push(CHAIN_FIELD, chain);
     for (const name of PASSED_FIELDS) {
       const value = call.metadata(name)?.slice(0, FIELD_BYTES_MAX);
       // HTTP/2 forbids these characters in a field, but the JSON gateway's tokens can hold them.

@@ -5,13 +5,15 @@
 import { GRPC_OVERHEAD_BYTES } from "#base";
 import { Code, errors } from "#errors";
 import { GRPC_LIMITS_DEFAULT, GrpcServer, type Method, type ServerStream } from "#grpc";
-import type { PeerInfo } from "#io";
+import type { Connection, PeerInfo } from "#io";
 import type { CallingPeer } from "#member";
 import type { ServedMethods } from "../policy.ts";
 import type { RpcOptions } from "../options.ts";
 import { failCall } from "../status.ts";
 import { HTTP_PATH, httpMethod } from "./forwarded-http.ts";
 import {
+  CERTIFICATE_REFUSED,
+  CHAIN_FIELD,
   decodeField,
   ForwardedCall,
   type ForwardedPeer,
@@ -30,11 +32,15 @@ const DELAY_ELECTION_TIMEOUTS_MAX = 2;
 const KEEPALIVE_ELECTION_TIMEOUTS = 5;
 /**
  * Once in this many calls of `check`, streams whose responses are not being read are reset. They
- * would otherwise block the other clients that share the forwarding peer's connection.
+ * would otherwise block the other clients that share the forwarding peer's connection. The
+ * certificates of the open calls are checked again at the same time.
  */
 const UNREAD_CHECKS = 5;
 
 interface Forwarding extends CallingPeer {
+  readonly connection: Connection;
+  /** The calls that are open on the connection, each with its client's certificates. */
+  readonly calls: Map<ServerStream, string | undefined>;
   /**
    * Before this member accepts the peer's calls, it must confirm that it can serve linearizable
    * reads and has all of the peer's writes. This is the state of that check: "given" means passed.
@@ -47,6 +53,8 @@ export class PeerServer {
   readonly #methods: ServedMethods;
   /** The forwarding peer of each connection. */
   readonly #peers = new WeakMap<PeerInfo, Forwarding>();
+  /** The connections that have open calls. */
+  readonly #active = new Set<Forwarding>();
   readonly #statusCalls = new Set<ServerStream>();
   /** Created when the first peer connects. */
   #server: GrpcServer | undefined;
@@ -56,7 +64,7 @@ export class PeerServer {
     this.#options = options;
     this.#methods = methods;
     options.member.peerCalls.onConnection = (connection, peer) => {
-      this.#peers.set(connection.peer, { ...peer, proof: "due" });
+      this.#peers.set(connection.peer, { ...peer, connection, calls: new Map(), proof: "due" });
       this.#server ??= this.#openServer();
       this.#server.serve(connection);
     };
@@ -66,7 +74,34 @@ export class PeerServer {
   check(): void {
     if (this.#server === undefined) return;
     this.#checks += 1;
-    if (this.#checks % UNREAD_CHECKS === 0) this.#server.resetUnread();
+    for (const { id, connection } of [...this.#active])
+      if (this.#options.member.isRemovedMember(id)) connection.destroy();
+    if (this.#checks % UNREAD_CHECKS !== 0) return;
+    this.#server.resetUnread();
+    for (const { calls } of [...this.#active])
+      for (const [call, chain] of [...calls]) this.#refuses(call, chain);
+  }
+
+  /** Fails the call and returns true if the client port would refuse the client's certificates. */
+  #refuses(call: ServerStream, chain: string | undefined): boolean {
+    const { certificates, logger } = this.#options;
+    const error = chain === undefined ? undefined : certificates?.refusalOf(chain);
+    if (error === undefined) return false;
+    logger.debug("rejected a forwarded call", { path: call.path, error });
+    failCall(call, CERTIFICATE_REFUSED);
+    return true;
+  }
+
+  /** Keeps an open call, to end it if its member is removed or its certificate is revoked. */
+  #track(call: ServerStream, chain?: string): void {
+    const peer = this.#peers.get(call.peer);
+    if (peer === undefined) return;
+    peer.calls.set(call, chain);
+    this.#active.add(peer);
+    call.atEnd(() => {
+      peer.calls.delete(call);
+      if (peer.calls.size === 0) this.#active.delete(peer);
+    });
   }
 
   /** Accepts no more calls, and calls `onIdle` when the open ones have ended. */
@@ -110,6 +145,7 @@ export class PeerServer {
   }
 
   #openStatus(call: ServerStream): void {
+    this.#track(call);
     this.#statusCalls.add(call);
     call.atEnd(() => this.#statusCalls.delete(call));
     call.onMessage = ({ length }) => {
@@ -166,6 +202,9 @@ export class PeerServer {
       return failCall(outer, errors.NoConnection);
     }
     if (!this.#accepts(outer)) return failCall(outer, errors.NoConnection);
+    const chain = outer.metadata(CHAIN_FIELD);
+    if (this.#refuses(outer, chain)) return;
+    this.#track(outer, chain);
     if (session !== undefined) member.auth.adopt(session.token, session.owner);
     const certificate = commonName !== undefined && { certificateCommonName: commonName };
     const peer: ForwardedPeer = { address, isTls, ...certificate, origin };

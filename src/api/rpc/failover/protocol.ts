@@ -3,6 +3,7 @@
  * of them are JSON, and are read only on connections to the peer port. Later releases may add
  * fields.
  */
+import { Code, EtcdError } from "#errors";
 import { LocalCall } from "#grpc";
 import type { PeerInfo } from "#io";
 import { boolean, count, type Infer, number, object, parseAs, type Schema, string } from "#schema";
@@ -14,6 +15,15 @@ import { boolean, count, type Infer, number, object, parseAs, type Schema, strin
 export const STATUS_PATH = "/holdfastpb.Forwarding/Status";
 /** The request metadata that holds an `Origin`. */
 export const ORIGIN_FIELD = "holdfast-origin";
+/** The request metadata that holds the client's certificates. Holdfast 0.7.0 does not send it. */
+export const CHAIN_FIELD = "holdfast-chain";
+/** The serving member refuses the certificate of a forwarded call, for example as revoked. */
+export const CERTIFICATE_REFUSED = new EtcdError(
+  "CertificateRefused",
+  Code.UNAUTHENTICATED,
+  "holdfast: the member that serves this call refuses the client certificate; " +
+    "check whether it was revoked",
+);
 /** The metadata of a login's response that holds a `Session`. */
 export const SESSION_FIELD = "holdfast-session";
 

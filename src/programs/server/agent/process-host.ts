@@ -188,7 +188,6 @@ export class ProcessHost implements MemberHost {
     this.#standbyPorts = await bindClientPorts(config, logger, {
       secret: peerPorts.secret,
       prefersHttp1: true,
-      keepsChains: true,
     });
     const clusterId = (): string | undefined => agent().report().cluster?.id;
     const ports = this.#standbyPorts;

@@ -9,6 +9,7 @@ import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 import type { Services } from "../features/all.ts";
 import type { Feature, Parts } from "../features/feature.ts";
 import type { Running } from "../features/needs.ts";
+import { forwardedCertificates } from "./forwarded-certificates.ts";
 import { grpcLimitsOf, shedWhenShort } from "./grpc-limits.ts";
 import { gunzip } from "./gunzip.ts";
 import { clientHttpHandler } from "./http-routes.ts";
@@ -76,6 +77,7 @@ function startGrpc(
 ): Feature<{ readonly grpc: GrpcServer; readonly methods: ServedMethods; readonly rpc: Rpc }> {
   const { flags } = config;
   const options = {
+    certificates: forwardedCertificates(ports, systemClock),
     clientMemory: ports.memories.calls,
     audit,
     trustsCertificates: flags["client-cert-auth"],

@@ -50,20 +50,21 @@ export interface ClientPorts {
 interface ClientPortOptions extends Pick<ListenOptions, "revocationsKnown"> {
   readonly secret?: ClusterSecret | undefined;
   readonly prefersHttp1?: boolean;
-  readonly keepsChains?: boolean;
 }
 
 export async function bindClientPorts(
   config: ServerConfig,
   logger: Logger,
-  { secret, revocationsKnown, prefersHttp1 = false, keepsChains = false }: ClientPortOptions = {},
+  { secret, revocationsKnown, prefersHttp1 = false }: ClientPortOptions = {},
 ): Promise<ClientPorts> {
   const { clients, metrics } = connectionsMaxOf(descriptorLimit());
   const gate = new ConnectionGate(clients.open, logger, clients.waiting);
   const metricsGate = new ConnectionGate(metrics.open, logger, metrics.waiting);
   const { pair, next, close: closeTls } = await loadTls(config, "client", logger, secret);
   const [tls, nextTls] = [pair?.listening, next?.listening];
-  for (const material of [tls, nextTls]) if (material) material.keepsChains = keepsChains;
+  // Another host may serve a client's requests, and must then check its certificates too.
+  for (const material of [tls, nextTls])
+    if (material?.asksForCertificate) material.keepsChains = true;
   const memories = clientMemoriesOf(config, logger);
   gate.admission = admissionOf(memories, (tls ?? next) !== undefined);
   const oldClients = new OldClients(systemClock, logger);
