@@ -18,7 +18,7 @@ export function planGrant({ permissions }: Role, wanted: Permission, hasEtcd: bo
   const isSingle = sameRange.length === 1;
   if (isSingle && old === sameKey[0] && !hasEtcd) return "grant";
   if (isSingle && old.type === wanted.type) return "skip";
-  if (hasEtcd) return "replace";
+  if (hasEtcd || old === sameKey[0]) return "replace";
   // If the grant takes nothing away, the old permission may stay. Revoking it would cancel watches.
   if (!sameRange.every(({ type }) => includes(wanted.type, type))) return "replace";
   return sameRange.at(-1)?.type === wanted.type ? "skip" : "grant";

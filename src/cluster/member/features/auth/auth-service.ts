@@ -332,8 +332,7 @@ export class AuthService implements MemberAuth {
     await this.#propose(revoke, caller, undefined, call).catch((error: unknown) => {
       if (error !== errors.PermissionNotGranted) throw error;
     });
-    // Do not stop halfway because the client has gone.
-    await this.#propose(request, caller);
+    await grant();
   }
 
   /** Throws if a member lacks authentication: Holdfast 0.1.0 would skip auth entries. */
