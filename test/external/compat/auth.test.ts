@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Prng } from "#base";
-import { AuthRoleGetResponseSchema, decodeMessage, HashKVResponseSchema } from "#wire";
+import { AuthRoleGetResponseSchema, decodeAuthRequest, decodeMessage, HashKVResponseSchema } from "#wire";
 import {
   AuthClient,
   authRequest,
@@ -55,14 +55,21 @@ class Side {
     return reply.status;
   }
 
-  /** Whether the request gives a role more permissions than etcd sorts stably (docs/limits.md). */
-  async overfills({ path, bytes }: Request, user: string): Promise<boolean> {
+  /**
+   * Whether the request is a grant that etcd may add beside the permission that it should replace.
+   * etcd-access-bugs.test.ts has that difference.
+   */
+  async grantsAgain({ path, bytes }: Request, user: string): Promise<boolean> {
     if (!path.endsWith("/RoleGrantPermission")) return false;
     // Both requests have the role's name in field 1.
     const get = { path: path.replace("RoleGrantPermission", "RoleGet"), bytes };
     const reply = await this.client.send(get, this.#tokens.get(user));
     if (reply.status !== "OK") return false;
-    return decodeMessage(AuthRoleGetResponseSchema, reply.bytes).perm.length >= STABLE_SORT_MAX;
+    const { perm: held } = decodeMessage(AuthRoleGetResponseSchema, reply.bytes);
+    const { perm } = decodeAuthRequest("roleGrantPermission", bytes);
+    const sameKey = held.filter(({ key }) => perm?.key.equals(key));
+    const at = sameKey.findIndex(({ rangeEnd }) => perm?.rangeEnd.equals(rangeEnd));
+    return at > 0 || held.length >= STABLE_SORT_MAX;
   }
 
   async send(sent: Request, user: string): Promise<string> {
@@ -87,7 +94,7 @@ async function step(prng: Prng, sides: readonly Side[]): Promise<[string, string
   const toggle = authRequest({ type: prng.below(8) === 0 ? "disable" : "enable" });
   const sent = choice < 14 ? toggle : choice < 40 ? managementRequest(prng) : dataRequest(prng);
   const sender = choice < 34 ? "root" : user;
-  if (await sides[0].overfills(sent, sender)) return step(prng, sides);
+  if (await sides[0].grantsAgain(sent, sender)) return step(prng, sides);
   const what = `${sender} ${sent.path} ${sent.bytes.toString("hex")}`;
   return [what, await Promise.all(sides.map((side) => side.send(sent, sender)))];
 }
@@ -113,7 +120,7 @@ test(`auth: ${STEPS} random requests by random users → etcd's results (AU-01, 
   for (const status of ["OK", DENIED, NO_USER]) assert.ok(seen.has(status), status);
 });
 
-test("auth: every key range, inverted ones too, under many permissions → allowed or denied as in etcd (AR-05)", {
+test("auth: every key range under many permissions → allowed or denied as in etcd, an inverted one as its start (AR-05)", {
   skip,
 }, async (t) => {
   const servers = await Promise.all([start("etcd", { flags }), start("holdfast", { flags })]);
@@ -145,7 +152,12 @@ test("auth: every key range, inverted ones too, under many permissions → allow
     await both(grant(`r${1 + (count % 2)}`, READWRITE, key, end), "root");
     for (const side of sides) await side.login("ann", "ann-secret");
     const ranges = keys.flatMap((from) => keys.map((rangeEnd) => ({ key: from, rangeEnd })));
-    const asked = ranges.map((range) => both(request(METHODS.range, range), "ann"));
+    const asked = ranges.map(async (range) => {
+      if (range.key.compare(range.rangeEnd) <= 0) return both(request(METHODS.range, range), "ann");
+      const verdict = await both(request(METHODS.range, { key: range.key }), "ann");
+      assert.equal(await sides[1]?.send(request(METHODS.range, range), "ann"), verdict);
+      return verdict;
+    });
     for (const verdict of await Promise.all(asked)) verdicts.add(verdict.trim());
   }
   assert.deepEqual([...verdicts].sort(), [DENIED, "OK"]);
