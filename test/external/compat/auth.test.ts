@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Prng } from "#base";
-import { AuthRoleGetResponseSchema, decodeAuthRequest, decodeMessage, HashKVResponseSchema } from "#wire";
+import {
+  AuthRoleGetResponseSchema,
+  decodeAuthRequest,
+  decodeMessage,
+  HashKVResponseSchema,
+} from "#wire";
 import {
   AuthClient,
   authRequest,

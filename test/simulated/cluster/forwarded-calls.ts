@@ -16,20 +16,25 @@ export class ForwardedCalls {
     this.#followed.get(peer.address)?.(node);
   }
 
+  /** Calls `run` with each member that a client's call reaches. Returns a function that ends this. */
+  follow({ address }: PeerInfo, run: (server: ClusterNode) => void): () => void {
+    this.#followed.set(address, run);
+    return () => void this.#followed.delete(address);
+  }
+
   /**
    * Calls `run` if the member that a client has dialed, or one that serves it, has applied an entry
    * wrongly and does not know it yet. Returns a function that ends this.
    */
-  onUntrusted({ address }: PeerInfo, dialed: ClusterNode, run: () => void): () => void {
+  onUntrusted(peer: PeerInfo, dialed: ClusterNode, run: () => void): () => void {
     const forgets: (() => void)[] = [];
     const follow = (node: ClusterNode): void => {
       if (node.mayLie) run();
       else forgets.push(node.onStrike(run));
     };
-    this.#followed.set(address, follow);
+    forgets.push(this.follow(peer, follow));
     follow(dialed);
     return () => {
-      this.#followed.delete(address);
       for (const forget of forgets) forget();
     };
   }

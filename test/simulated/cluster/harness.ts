@@ -35,6 +35,8 @@ export interface ClusterOptions {
   readonly size: number;
   readonly settings?: Partial<MemberSettings>;
   readonly auth?: ClusterAuth | undefined;
+  /** A client's certificate names its user. */
+  readonly hasClientCertificates?: boolean;
   readonly link?: Partial<LinkConditions>;
   /** Spreads the hosts over three sites that are this far apart. */
   readonly siteRoundTripsMs?: SiteRoundTrips | undefined;
@@ -75,6 +77,7 @@ export class SimulatedCluster {
   readonly forgotten: ClusterNode[] = [];
   /** Called when a member has sent its vote to a candidate. */
   onVote: ((host: string) => void) | undefined;
+  onStarted: ((member: ClusterMember) => void) | undefined;
   /** The number of client calls so far, used to number the next call. */
   calls = 0;
   /** Snapshots that arrived whole. */
@@ -161,6 +164,8 @@ export class SimulatedCluster {
   addHost(name: string): ClusterNode {
     const context = {
       auth: this.#options.auth ?? { signer: undefined, simpleTokenTtlMs: 300_000 },
+      hasClientCertificates: this.#options.hasClientCertificates ?? false,
+      onStarted: (member: ClusterMember) => this.onStarted?.(member),
       time: this.time,
       network: this.network,
       invariants: this.invariants,

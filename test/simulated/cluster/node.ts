@@ -28,7 +28,7 @@ import {
 import { isUndeclared } from "../../support/fixtures/declared-entries.ts";
 import { type Invariants, WatchedBackend } from "./invariants.ts";
 import { canGoWrong, type Mistake, MISTAKES } from "./mistakes.ts";
-import { openNodeRpc } from "./node-rpc.ts";
+import { checkingCertificates, openNodeRpc } from "./node-rpc.ts";
 import { startAfterWipe, queryPeers } from "./start-after-wipe.ts";
 
 export type ClusterMember = RaftMember;
@@ -45,6 +45,8 @@ export type ClusterAuth = Omit<OpenMemberOptions["auth"], "hasher">;
 
 export interface NodeContext {
   readonly auth: ClusterAuth;
+  readonly hasClientCertificates: boolean;
+  readonly onStarted: (member: ClusterMember) => void;
   readonly time: ManualTime;
   readonly network: SimulatedNetwork;
   readonly invariants: Invariants;
@@ -116,6 +118,8 @@ export class ClusterNode {
   readonly prng: Prng;
   /** Fatal errors of the current process. */
   readonly fatal: Error[] = [];
+  /** The client certificates in this host's revocation list. */
+  readonly revoked = new Set<string>();
   process: SimulatedProcess;
   member: ClusterMember | undefined;
   isRunning = false;
@@ -303,7 +307,7 @@ export class ClusterNode {
 
   #serve(member: ClusterMember, settings: MemberSettings): void {
     const { host, process } = this;
-    const { invariants, log, onForwarded } = this.#context;
+    const { invariants, log, onForwarded, onStarted, hasClientCertificates } = this.#context;
     const rpcLogger = logger((level, message, fields) => {
       // The stack has this checkout's paths, which must not change the trace.
       const { stack, ...rest } = fields ?? {};
@@ -314,7 +318,9 @@ export class ClusterNode {
     });
     const options = { ...settings, member, clock: process, timers: process, logger: rpcLogger };
     this.member = member;
-    this.#rpc = openNodeRpc(options, onForwarded);
+    const tls = hasClientCertificates && checkingCertificates(this.revoked);
+    this.#rpc = openNodeRpc({ ...options, trustsCertificates: false, ...tls }, onForwarded);
+    onStarted(member);
   }
 
   /** Restarts the member as the server does; the data directory determines its identity. */

@@ -21,6 +21,7 @@ const USAGE = `npm run sim -- [options]
                  (--faults none: none at all)
   --locks        lock and election clients in every run (default: the seed chooses)
   --patterns     the client library's patterns, with an administrator, instead of other clients
+  --rights       rights change, and users try all calls, in every run (default: the seed chooses)
   --quotas       set, change and delete quotas in every run (default: the seed chooses)
   --sites        three sites, 2 to 150 ms apart, and the loss of whole sites
   --replicas     one to three replicas besides the members
@@ -48,6 +49,7 @@ function parse() {
       "disk-loss": { type: "boolean", default: false },
       locks: { type: "boolean", default: false },
       patterns: { type: "boolean", default: false },
+      rights: { type: "boolean", default: false },
       quotas: { type: "boolean", default: false },
       sites: { type: "boolean", default: false },
       replicas: { type: "boolean", default: false },
@@ -150,6 +152,7 @@ async function runSeeds(flags: Flags): Promise<boolean> {
       hasReplicas: flags.replicas,
       hasPatterns: flags.patterns,
       ...(flags.locks ? { hasLocks: true } : {}),
+      ...(flags.rights ? { hasRights: true } : {}),
       ...(flags.priorities ? { hasPriorities: true } : {}),
       ...(flags.forwarding ? { hasForwarding: true } : {}),
       ...(flags.quotas ? { hasQuotas: true, hasLocks: false } : {}),

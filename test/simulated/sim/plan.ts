@@ -25,6 +25,9 @@ const PRIORITIES_SHARE = 0.2;
 /** Share of plans in which clients call the RPC layer, and more faults make members forward. */
 const FORWARDING_SHARE = 0.5;
 
+/** Share of the plans with forwarding and plain key-value traffic that test rights instead. */
+const RIGHTS_SHARE = 0.4;
+
 export interface Plan {
   readonly seed: number;
   readonly members: number;
@@ -44,6 +47,8 @@ export interface Plan {
   readonly hasLocks?: boolean;
   /** Programs on the client library run instead of the profile of `traffic`. */
   readonly hasPatterns?: boolean;
+  /** Rights change, and users try all kinds of calls, instead of the profile of `traffic`. */
+  readonly hasRights?: boolean;
   /** An operator sets, changes and deletes prefix quotas. */
   readonly hasQuotas?: boolean;
   /** The hosts are at three sites that are this far apart. */
@@ -67,6 +72,7 @@ export interface PlanOptions {
   readonly hasQuotas?: boolean;
   readonly hasPriorities?: boolean;
   readonly hasForwarding?: boolean;
+  readonly hasRights?: boolean;
   /** Runs the client library's patterns, and no other clients. */
   readonly hasPatterns?: boolean;
   /** Spreads the hosts over three sites, and adds the loss of a site to the faults. */
@@ -82,6 +88,19 @@ const OUTAGE_MS = 4_000;
 const OUTAGE_REST_MS = 5_000;
 
 export function makePlan(options: PlanOptions): Plan {
+  const isAsked = options.hasRights === true;
+  const only = isAsked && { hasLocks: false, hasQuotas: false, hasForwarding: true };
+  const plan = planFaultsAndTraffic({ ...options, ...only });
+  const isPlain = !plan.hasLocks && !plan.hasPatterns && !plan.hasQuotas;
+  const isFree = options.faults === undefined && isPlain && plan.traffic.usesRpc === true;
+  const isChosen = isFree && new Prng(plan.traffic.seed + 5).chance(RIGHTS_SHARE);
+  if (!(options.hasRights ?? isChosen)) return plan;
+  // The checks compare revisions between members, which a wrong apply makes differ.
+  const faults = plan.faults.filter(({ kind }) => !NOT_WITH_LOCKS.includes(kind));
+  return { ...plan, hasRights: true, faults };
+}
+
+function planFaultsAndTraffic(options: PlanOptions): Plan {
   const plan = options.hasSites === true ? planSites(options) : planOneSite(options);
   const prng = new Prng(plan.traffic.seed + 4);
   const isChosen = prng.chance(FORWARDING_SHARE) && options.faults === undefined;

@@ -4,6 +4,7 @@
  */
 import { Prng } from "#base";
 import { SimulatedCluster } from "../cluster/harness.ts";
+import type { ClusterAuth } from "../cluster/node.ts";
 import { Schedule } from "./faults/schedule.ts";
 import { LockTraffic } from "./lock-traffic.ts";
 import { CheckFailed, type Failure, failureOf, type Outcome } from "./outcome.ts";
@@ -13,6 +14,7 @@ import { makePlan, type Plan, type PlanOptions } from "./plan.ts";
 import { PriorityOperator } from "./priorities.ts";
 import { QuotaOperator } from "./quotas.ts";
 import { checkReplicas } from "./replicas.ts";
+import { planTokens, RightsTraffic } from "./rights/traffic.ts";
 import { Traffic } from "./traffic.ts";
 
 export interface SimulateOptions extends PlanOptions {
@@ -36,7 +38,8 @@ export async function simulate(options: SimulateOptions): Promise<Outcome> {
     seed: plan.seed,
     size: plan.members,
     settings: plan.settings,
-    auth: plan.hasPatterns === true ? planAuth(new Prng(plan.traffic.seed + 3)) : undefined,
+    auth: authOf(plan),
+    hasClientCertificates: plan.hasRights === true,
     siteRoundTripsMs: plan.siteRoundTripsMs,
     diskDelayMaxMs: plan.diskDelayMaxMs,
     hasColdStores: plan.hasColdStores,
@@ -78,8 +81,18 @@ export async function simulate(options: SimulateOptions): Promise<Outcome> {
   };
 }
 
-function trafficOf(cluster: SimulatedCluster, plan: Plan): Traffic | LockTraffic | PatternTraffic {
+function authOf({ hasPatterns, hasRights, traffic }: Plan): ClusterAuth | undefined {
+  const prng = new Prng(traffic.seed + 3);
+  if (hasRights === true) return planTokens(prng);
+  return hasPatterns === true ? planAuth(prng) : undefined;
+}
+
+function trafficOf(
+  cluster: SimulatedCluster,
+  plan: Plan,
+): Traffic | LockTraffic | PatternTraffic | RightsTraffic {
   const prng = new Prng(plan.traffic.seed);
+  if (plan.hasRights === true) return new RightsTraffic(cluster, prng);
   if (plan.hasPatterns === true) return new PatternTraffic(cluster, prng);
   if (plan.hasLocks === true) return new LockTraffic(cluster, prng);
   const hasDrift = plan.faults.some(({ kind }) => kind === "clockDrift");
@@ -98,7 +111,7 @@ async function run(
       : undefined;
   await cluster.startAll();
   for (let at = 1; at <= (plan.replicas ?? 0); at += 1) await cluster.joinReplica(`r${at}`);
-  if (traffic instanceof PatternTraffic) await traffic.prepare();
+  if ("prepare" in traffic) await traffic.prepare();
   priorities?.start();
   traffic.start();
   const quotas = new QuotaOperator(cluster, new Prng(plan.traffic.seed + 1));

@@ -20,6 +20,7 @@ export type Trial =
       readonly hasLocks?: boolean;
       readonly hasPatterns?: boolean;
       readonly hasForwarding?: boolean;
+      readonly hasRights?: boolean;
       readonly settings?: Partial<MemberSettings>;
       readonly diskDelayMaxMs?: number;
       readonly traffic?: Partial<Omit<TrafficPlan, "changes">>;

@@ -37,6 +37,7 @@ async function simulated(
       hasLocks: trial.hasLocks ?? false,
       hasPatterns: trial.hasPatterns ?? false,
       hasForwarding: trial.hasForwarding ?? false,
+      hasRights: trial.hasRights ?? false,
       hasPriorities: false,
       ...(members === undefined ? {} : { members }),
       ...(faults === undefined ? {} : { faults }),
