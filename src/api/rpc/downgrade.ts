@@ -9,13 +9,14 @@ import {
   DowngradeResponseSchema,
   encodeMessage,
 } from "#wire";
-import { afterReadIndex, answering, coldHeader, type RpcContext } from "./context.ts";
+import { answering, coldHeader, type RpcContext } from "./context.ts";
 import { failCall } from "./status.ts";
 
 const VALIDATE = 0;
 const ENABLE = 1;
 const CANCEL = 2;
 
+/** Call it after a ReadIndex round, to notice a downgrade that another member has just enabled. */
 export function downgrade(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { action, version } = decodeMessage(DowngradeRequestSchema, bytes);
   switch (action as number) {
@@ -30,10 +31,6 @@ export function downgrade(context: RpcContext, call: ServerStream, bytes: Buffer
   }
 }
 
-/**
- * Validates a downgrade request. It first does a linearizable read, so that it notices a downgrade
- * that was just enabled through another member.
- */
 function validated(
   context: RpcContext,
   call: ServerStream,
@@ -43,12 +40,9 @@ function validated(
   const { member } = context;
   const target = parseDowngradeTarget(version);
   if (target instanceof EtcdError) return failCall(call, target);
-  const check = () => {
-    const refusal = checkDowngrade(target, member.clusterVersion, member.downgrade);
-    if (refusal !== undefined) failCall(call, refusal);
-    else proceed(target);
-  };
-  afterReadIndex(context, call, check);
+  const refusal = checkDowngrade(target, member.clusterVersion, member.downgrade);
+  if (refusal !== undefined) failCall(call, refusal);
+  else proceed(target);
 }
 
 function enable(context: RpcContext, call: ServerStream, target: string): void {
@@ -61,11 +55,9 @@ function enable(context: RpcContext, call: ServerStream, target: string): void {
 /** Cancels the downgrade. It succeeds if none is in progress, so that a client can repeat it. */
 function cancel(context: RpcContext, call: ServerStream): void {
   const { member } = context;
-  afterReadIndex(context, call, () => {
-    if (!member.downgrade.enabled) return respond(context, call);
-    const waiter = answering(context, call, () => respond(context, call));
-    member.propose({ kind: "downgradeInfoSet", enabled: false, version: "" }, waiter);
-  });
+  if (!member.downgrade.enabled) return respond(context, call);
+  const waiter = answering(context, call, () => respond(context, call));
+  member.propose({ kind: "downgradeInfoSet", enabled: false, version: "" }, waiter);
 }
 
 function respond(context: RpcContext, call: ServerStream): void {
