@@ -100,15 +100,12 @@ function grant(context: RpcContext, call: ServerStream, bytes: Buffer): void {
 }
 
 /**
- * When the entry is applied, root passes even if its token has been revoked. So a token of root is
- * checked after a ReadIndex round. For other users, the check of the lease's keys notices that.
+ * When the entry is applied, whoever has the role root passes, even with a revoked token. So a
+ * token is checked after a ReadIndex round.
  */
 function revoke(context: RpcContext, call: ServerStream, bytes: Buffer): void {
-  const { access, member } = context;
-  const isRoot =
-    tokenOf(call) !== undefined && member.auth.store.isRoot(access.callerOf(call).username);
-  if (isRoot) afterReadIndex(context, call, () => proposeRevoke(context, call, bytes));
-  else proposeRevoke(context, call, bytes);
+  if (tokenOf(call) === undefined) proposeRevoke(context, call, bytes);
+  else afterReadIndex(context, call, () => proposeRevoke(context, call, bytes));
 }
 
 function proposeRevoke(context: RpcContext, call: ServerStream, bytes: Buffer): void {

@@ -248,6 +248,8 @@ async function snapshot(context: RpcContext, call: ServerStream): Promise<void> 
       member.readIndex({ done: resolve, refused: resolve }),
     );
     if (refusal !== undefined) throw SNAPSHOT_BEHIND;
+    // Users and roles have advanced with the data.
+    context.access.requireRoot(call);
   }
   let resume = () => {};
   call.onDrain = () => resume();

@@ -13,11 +13,7 @@ export function fleetService(agent: Agent): Service {
     ...ROOT_ONLY,
     // The leader decides on fleet commands, so they work even if this member is quarantined.
     inQuarantine: "served",
-    handle: (context, call, request) => {
-      const serve = (): void => serveCommand(agent, publicHostId, call, request);
-      if (context.member.isQuarantined) serve();
-      else confirmingRoot(serve)(context, call, request);
-    },
+    handle: confirmingRoot((_, call, request) => serveCommand(agent, publicHostId, call, request)),
     audit: { ...audit, operation: "FleetCommand" },
     gateway: [],
   };
