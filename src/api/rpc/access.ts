@@ -145,7 +145,10 @@ export class AccessControl {
     const caller = this.callerOf(call);
     const op = { kind: "txn", txn } as const;
     uninvertRanges(op);
-    this.#deny(call, caller, this.#auth.authorizer.checkKeys(caller, op));
+    const { authorizer, store } = this.#auth;
+    // An outdated token is refused even if the transaction has no keys.
+    const isOld = caller.authRevision > 0 && caller.authRevision < store.revision;
+    this.#deny(call, caller, isOld ? errors.AuthOldRevision : authorizer.checkKeys(caller, op));
   }
 
   /**

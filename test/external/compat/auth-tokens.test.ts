@@ -1,9 +1,10 @@
-/** Real etcd and Holdfast must accept each JSON Web Token for the same requests. */
+/** Real etcd and Holdfast must accept each of etcd's JSON Web Tokens for the same requests. */
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { errors } from "#errors";
 import { AuthClient, authRequest, grant, READWRITE, request } from "../../support/harness/auth.ts";
 import { METHODS } from "../../support/harness/client.ts";
 import { etcdBinaries } from "../../support/harness/etcd-binaries.ts";
@@ -68,6 +69,12 @@ const REQUESTS = [
   authRequest({ type: "userList" }),
 ];
 
+/** etcd refuses a token from before a restore only for reads (etcd-access-bugs.test.ts). */
+function intended(verdict: string): string {
+  const isFromLater = /from before a restore|that the restore removed/.test(verdict);
+  return isFromLater ? verdict.replace(/: .*/, `: 3 ${errors.AuthOldRevision.message}`) : verdict;
+}
+
 test("auth: valid, invalid and outdated JWTs, such as from before a restore or permission change → the same status as etcd, and rejections are logged with their cause (AR-02)", {
   skip,
 }, async (t) => {
@@ -95,7 +102,7 @@ test("auth: valid, invalid and outdated JWTs, such as from before a restore or p
   };
   const [theirs, ours] = await Promise.all([verdictsOf("etcd"), verdictsOf("holdfast")]);
   assert.equal(theirs.verdicts[0], `current, ${METHODS.range.path}: OK`);
-  assert.deepEqual(ours.verdicts, theirs.verdicts);
+  assert.deepEqual(ours.verdicts, theirs.verdicts.map(intended));
 
   for (const [name, cause] of [
     ["of another key", "signature does not match"],
