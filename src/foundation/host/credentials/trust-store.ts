@@ -4,7 +4,6 @@ import { join } from "node:path";
 import type { SecureContextOptions } from "node:tls";
 import { userText } from "#base";
 import { HostError } from "../system/host-error.ts";
-import { nodeTls } from "../tls/node-tls.ts";
 
 /** Where Linux distributions keep their CA bundle. The first one that exists is used. */
 const SYSTEM_BUNDLES = [
@@ -67,16 +66,6 @@ export function trusting(
   if (ca !== undefined) return { ca, allowPartialTrustChain: true };
   const system = [...systemCertificates(), ...alsoTrusted];
   return system.length === 0 ? {} : { ca: system, allowPartialTrustChain: true };
-}
-
-/**
- * Like `trusting`, for the certificates that a member accepts from clients and peers. It ignores
- * NODE_EXTRA_CA_CERTS, which is often set for a whole host so that programs can reach a proxy.
- */
-export function trustingOnPorts(ca: SecureContextOptions["ca"]): SecureContextOptions {
-  if (ca !== undefined) return trusting(ca);
-  const system = systemCertificates({ ...process.env, NODE_EXTRA_CA_CERTS: undefined });
-  return trusting(system.length > 0 ? system : [...nodeTls().rootCertificates]);
 }
 
 /** Throws HostError if the key is encrypted. OpenSSL's own error would not explain the cause. */

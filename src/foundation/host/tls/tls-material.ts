@@ -20,9 +20,10 @@ import { failureOf, HostError } from "../system/host-error.ts";
 import type { Credentials, PortCredentials } from "../pki/port-credentials.ts";
 import { readRevokedSerials, serialKey } from "../credentials/revocations.ts";
 import { protocolOptions, type TlsProtocol } from "./tls-names.ts";
-import { refuseEncryptedKey, trustingOnPorts } from "../credentials/trust-store.ts";
+import { refuseEncryptedKey } from "../credentials/trust-store.ts";
 import { holdingTimers } from "../system/timers.ts";
 import { nodeTls } from "./node-tls.ts";
+import { trustingOnPorts } from "./port-trust.ts";
 
 /** How long a handshake waits for a slow disk before it uses the files that were read last. */
 const REFRESH_WAIT_MS_MAX = 250;
