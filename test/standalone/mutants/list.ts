@@ -11,6 +11,7 @@ import type { Mutant } from "./mutant.ts";
 import { PROPOSALS } from "./proposals.ts";
 import { READS } from "./reads.ts";
 import { RESULTS } from "./results.ts";
+import { RIGHTS_MUTANTS } from "./rights.ts";
 import { STORE } from "./store.ts";
 import { WATCH } from "./watch.ts";
 
@@ -22,6 +23,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MEMBER,
   ...PROPOSALS,
   ...TIMELINES,
+  ...RIGHTS_MUTANTS,
   ...STORE,
   ...WATCH,
   ...FORWARDING,
