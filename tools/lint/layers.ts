@@ -227,6 +227,8 @@ export const UNTESTED: Readonly<Record<string, string>> = {
     "src/cluster/backup/format/snapshot-reader-client.test.ts runs it",
   "src/api/load/metered-methods.ts": "test/process/e2e/top.test.ts counts calls of every kind",
   "src/programs/server/listeners/client-api.ts": "every suite under test/process/e2e/ uses it",
+  "src/programs/server/listeners/forwarded-certificates.ts":
+    "test/process/e2e/certificate-checks.test.ts forwards calls with certificates",
   "src/programs/server/features/all.ts": "every suite under test/process/e2e/ starts them",
   "src/programs/server/features/diagnostics.ts":
     "test/process/e2e/pprof.test.ts and tracing.test.ts give its flags",

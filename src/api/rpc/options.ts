@@ -28,7 +28,7 @@ export interface RpcOptions {
   readonly grpcLimits?: GrpcLimits;
   /** Whether a verified client certificate's common name is a user (`--client-cert-auth`). */
   readonly trustsCertificates: boolean;
-  /** Lets the serving member check the certificate of a forwarded call. Undefined: no client TLS. */
+  /** Checks the certificates of forwarded calls. Undefined: no client TLS. */
   readonly certificates?: ForwardedCertificates | undefined;
   /** Limits the streams, watches and waiting calls of each client. Undefined: no limit. */
   readonly clientMemory?: ClientMemory | undefined;

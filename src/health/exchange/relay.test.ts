@@ -56,3 +56,19 @@ test("relay: the first member that can answer sees the client, whose password ne
   assert.match(await ask({}, "/fleet/status"), /client:1/);
   assert.match(await ask(), /cannot ask a member: .* before 0.6.0/);
 });
+
+test("relay: peers are not verified → a password that came over TLS is not sent to them", async () => {
+  const http = openHttpClient({});
+  const relay = new Relay(
+    http,
+    () => ["https://127.0.0.1:0"],
+    () => [],
+    false,
+  );
+  const { body } = await relay.withClusterReport(ECHO)({
+    ...{ method: "GET", path: CLUSTER_REPORT_PATH, query: new URLSearchParams() },
+    ...{ peer: { address: "client:1", isTls: true }, headers: { authorization: "token" } },
+  });
+  http.close();
+  assert.match(String(body), /not sent to an unverified peer/);
+});

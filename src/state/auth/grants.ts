@@ -2,8 +2,8 @@
  * Decides how to propose a grant for a range that the role already has.
  *
  * When a grant is applied, it replaces only the role's first permission with the same key, and is
- * otherwise added beside the old one (changes.ts). That cannot change, because etcd applies the same
- * entries. Worse, etcd sorts permissions with an unstable sort, so its first may not be ours.
+ * otherwise added beside the old one (changes.ts). That cannot change, because etcd applies the
+ * same entries. Worse, etcd sorts permissions with an unstable sort, so its first may not be ours.
  */
 import { type Permission, PermissionType, type Role } from "./types.ts";
 

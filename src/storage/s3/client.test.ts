@@ -223,6 +223,14 @@ test("TLS and proxies: a private CA, a tunnel, and a proxy's password kept out o
     openStore(t, "s3://bucket", { env: { ...s3Env(`https://${host}`), ...env } }).remove("o");
   const trusted = { AWS_CA_BUNDLE: pki.caFile, https_proxy: `user:right@127.0.0.1:${proxyPort}` };
 
+  // Node.js's switch must not turn any check off.
+  process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = "0";
+  t.after(() => delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"]);
+  const untrusted = `https://127.0.0.1:${port}`;
+  for (const url of ["http://s3.localhost", "https://s3.localhost"]) {
+    const env = { ...s3Env(url), http_proxy: untrusted, https_proxy: untrusted };
+    await assert.rejects(openStore(t, "s3://bucket", { env }).remove("o"), /certificate/);
+  }
   await assert.rejects(remove(`127.0.0.1:${port}`, {}), /is not trusted: .* AWS_CA_BUNDLE/);
   await assert.rejects(remove(`127.0.0.1:${port}`, { AWS_CA_BUNDLE: keyFile }), /no certificate/);
   await assert.rejects(remove(`127.0.0.1:${proxyPort}`, trusted), /this port serves HTTPS/);

@@ -16,7 +16,7 @@ export class ForwardedCalls {
     this.#followed.get(peer.address)?.(node);
   }
 
-  /** Calls `run` with each member that a client's call reaches. Returns a function that ends this. */
+  /** Calls `run` with each member that a client's call reaches, until the result is called. */
   follow({ address }: PeerInfo, run: (server: ClusterNode) => void): () => void {
     this.#followed.set(address, run);
     return () => void this.#followed.delete(address);

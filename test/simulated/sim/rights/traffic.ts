@@ -1,6 +1,6 @@
 /**
- * An administrator changes users, roles and passwords, and revokes certificates. Meanwhile users and
- * strangers try every kind of call on every member, also with credentials that have ended.
+ * An administrator changes users, roles and passwords, and revokes certificates. Meanwhile users
+ * and strangers try every kind of call on every member, also with credentials that have ended.
  */
 import type { Prng } from "#base";
 import { errors } from "#errors";
@@ -9,7 +9,7 @@ import { decodeWatchResponse, encodeWatchRequest, marshal } from "#wire";
 import { loginRequest, type Request, request, tokenIn } from "../../../support/harness/auth.ts";
 import { METHODS } from "../../../support/harness/client.ts";
 import type { Change, Credential } from "../../../support/model/permissions.ts";
-import { rightsProblems } from "../../../support/model/rights-checks.ts";
+import { type RightsHistory, rightsProblems } from "../../../support/model/rights-checks.ts";
 import type { SimulatedCluster } from "../../cluster/harness.ts";
 import type { ClusterAuth, ClusterNode } from "../../cluster/node.ts";
 import { NodeCall } from "../../cluster/node-call.ts";
@@ -59,6 +59,8 @@ export class RightsTraffic {
   readonly #tokens: Identity[] = [];
   readonly #certificates = USERS.map((user) => certified(user, 0));
   readonly #revoked = new Set<Identity>();
+  /** The grants that are under way or have failed, by role and range. */
+  readonly #unsettled = new Map<string, Change>();
   #isOver = false;
 
   constructor(cluster: SimulatedCluster, prng: Prng) {
@@ -119,6 +121,10 @@ export class RightsTraffic {
     if (first !== undefined) throw new CheckFailed(first.check, first.text);
   }
 
+  get history(): RightsHistory {
+    return this.#recorder;
+  }
+
   /** An action does not wait for the one before, so that a stalled member stops nobody. */
   #repeat(restMaxMs: number, act: (node: ClusterNode) => unknown): void {
     this.#cluster.time.after(1 + this.#prng.below(restMaxMs), () => {
@@ -129,11 +135,19 @@ export class RightsTraffic {
     });
   }
 
-  async #change(node: ClusterNode, change: Change): Promise<void> {
+  /** As the manual asks, a grant that may be under way is repeated, and never contradicted. */
+  async #change(node: ClusterNode, wanted: Change): Promise<void> {
+    const range = wanted.kind === "grant" ? JSON.stringify([wanted.role, wanted.keys]) : undefined;
+    const earlier = range === undefined ? undefined : this.#unsettled.get(range);
+    const change = { ...(earlier ?? wanted) };
+    if (range !== undefined) this.#unsettled.set(range, change);
     const recorder = this.#recorder;
     const from = recorder.now;
     const outcome = await this.#send(node, requestOf(change), this.#originOf(ADMINISTRATOR));
-    if ("response" in outcome) recorder.acknowledged.push({ change, from, to: recorder.now });
+    if ("error" in outcome) return;
+    recorder.acknowledged.push({ change, from, to: recorder.now });
+    const wasAlone = earlier === undefined && this.#unsettled.get(range ?? "") === change;
+    if (wasAlone) this.#unsettled.delete(range ?? "");
   }
 
   /** Installs a revocation on some hosts only, and issues a new certificate. */
@@ -219,7 +233,7 @@ export class RightsTraffic {
     const name = credential.kind === "certificate" && { certificateCommonName: credential.user };
     return {
       peer: { address: `${host}:${this.asked}`, isTls: name !== false, ...name },
-      metadata: token === undefined ? [] : ["token", token],
+      metadata: token === undefined ? [] : [{ name: "token", value: token }],
     };
   }
 

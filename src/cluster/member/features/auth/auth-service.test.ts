@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { mock, test } from "node:test";
 import { ANONYMOUS, applyAuthRequest, Authorizer, AuthStore } from "#auth";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { errors } from "#errors";
@@ -23,6 +23,7 @@ function setUp() {
     if (error === undefined) service.applied(request, machine.appliedIndex);
     return error;
   };
+  const logger = fakeLogger();
   const service: AuthService = new AuthService({
     id: 1n,
     auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 1_000 },
@@ -43,7 +44,7 @@ function setUp() {
     clock: new ManualTime(),
     digests: systemDigests,
     entropy: systemEntropy,
-    logger: fakeLogger(),
+    logger,
   });
   const password = async (text: string) => ({
     name: "root",
@@ -60,7 +61,7 @@ function setUp() {
     machine.auth = auth;
     service.storeReplaced(previous.machine.auth);
   };
-  return { world, service, apply, password, enable, replace };
+  return { world, service, apply, password, enable, replace, logger };
 }
 
 test("AuthService: proposes no change while a member lacks support for authentication, or was never reached", async () => {
@@ -114,6 +115,40 @@ test("AuthService: a snapshot with a new password invalidates old tokens, and no
   service.onChange(() => void (changes += 1));
   replace(other.service.store as AuthStore);
   assert.deepEqual([service.callerOf(token, "client"), changes], [errors.InvalidAuthToken, 1]);
+});
+
+test("AuthService: a snapshot covers a disable and an enable → old tokens end, and cannot be adopted", async () => {
+  const [{ service, enable, replace }, other] = [setUp(), setUp()];
+  await Promise.all([enable(), other.enable()]);
+  const token = await service.login("root", "pw", never);
+  const owner = service.ownerOf(token)!;
+  for (const type of ["disable", "enable"] as const) other.apply({ type });
+  replace(other.service.store as AuthStore);
+  service.adopt(token, owner);
+  assert.equal(service.callerOf(token, "client"), errors.InvalidAuthToken);
+});
+
+test("AuthService: a role has a permission beside a later, lower one → a warning names it, until it is granted again", async () => {
+  const { service, apply, replace, logger } = setUp();
+  const key = Buffer.from("a");
+  const grant = (permType: number, end: string): AuthRequest => {
+    const perm = { permType, key, rangeEnd: Buffer.from(end) };
+    return { type: "roleGrantPermission", name: "app", perm };
+  };
+  apply({ type: "roleAdd", name: "app" });
+  for (const request of [grant(0, ""), grant(2, "b"), grant(0, "b")]) apply(request);
+  const warn = mock.method(logger, "warn");
+  replace(service.store as AuthStore);
+  await service.change(grant(0, "b"), ANONYMOUS);
+  replace(service.store as AuthStore);
+  assert.deepEqual(
+    warn.mock.calls.map((call) => call.arguments[1]),
+    [{ roles: "app" }],
+  );
+  assert.deepEqual(
+    service.store.role("app")?.permissions.map(({ type }) => type),
+    [0, 0],
+  );
 });
 
 test("Passwords: a flood of guesses is checked one at a time from a bounded queue, skipping canceled calls", async () => {

@@ -77,8 +77,8 @@ export class SignedTokens {
 
   /**
    * Like a simple token, a JWT has its user's current permissions until the password changes or
-   * authentication is disabled. etcd refuses it for keys after any change to users or roles, and some
-   * client libraries then fail until it expires. That still applies to a token that etcd has issued.
+   * authentication is disabled. etcd refuses it for keys after any change to users or roles, and
+   * some client libraries then fail until it expires. That still applies to etcd's own tokens.
    */
   #currentCallerOf(known: Verified, users: Users): Caller | Outdated {
     const { caller, passwordId } = known;
