@@ -58,7 +58,7 @@ function bug(name: string, check: Check): void {
 }
 
 bug(
-  "a prefix is lowered to read, beside a permission for its key → no write (AU-14)",
+  "a prefix is lowered to read, beside a permission for its key → no write (AU-15)",
   async (client) => {
     await client.must(grant("ann", READ, "a"));
     await client.must(grant("ann", READWRITE, "a", "b"));
