@@ -215,7 +215,11 @@ async function proclaim(session: Session, bytes: Buffer): Promise<void> {
   if (request.leader === undefined) throw errors.MissingLeaderKey;
   const place = placeOf(request.leader);
   // A missing key has create revision 0, so the comparison would hold and create the key.
-  if (place.createRevision === 0) throw errors.ElectionNotLeader;
+  if (place.createRevision === 0) {
+    // Only a caller who may read the key is told so.
+    await session.client.txn({ compare: [createdAt(place)], success: [], failure: [] });
+    throw errors.ElectionNotLeader;
+  }
   const lease = await leaseOrDefault(session.client, request.leader.lease);
   const put = { ...emptyPutRequest(), key: place.key, value: request.value, lease };
   const { succeeded, revision } = await session.client.txn({
