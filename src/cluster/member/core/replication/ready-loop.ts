@@ -65,7 +65,7 @@ export interface ReadyLoopOptions {
   readonly timers: Timers;
   readonly clock: Clock;
   readonly scheduler: Pick<Scheduler, "observe">;
-  readonly settings: Pick<MemberSettings, "memory">;
+  readonly settings: Pick<MemberSettings, "electionTimeoutMs" | "memory">;
   readonly applier: Applier;
   /**
    * Whether the store's commits lag too far behind. If so, proposing and applying pause until
@@ -102,6 +102,8 @@ export class ReadyLoop {
    * only in one specified term, which makes it safe to retry after a leader change.
    */
   #bindingTerm = 0;
+  /** The leader's latest request to take over, while the disk is being tested. */
+  #transfer: { readonly message: Message; readonly untilMs: number } | undefined;
   #isStopped = false;
   #idleWaiters: (() => void)[] = [];
 
@@ -162,7 +164,10 @@ export class ReadyLoop {
     if (isAnswerToLeader(message.type) && message.term === status.term && status.isLeader) {
       this.#options.events.followerAnswered(message);
     }
-    if (message.type === MessageType.TIMEOUT_NOW) status.transferTerm = message.term + 1;
+    if (message.type === MessageType.TIMEOUT_NOW) {
+      this.#takeOver(message);
+      return "taken";
+    }
     if (message.type === MessageType.VOTE && message.context.equals(TRANSFER_CONTEXT)) {
       status.transferTerm = message.term;
     }
@@ -178,6 +183,27 @@ export class ReadyLoop {
     }
     this.#driver.wakeFor(Math.max(message.entries.length, this.#driver.reads.size));
     return "taken";
+  }
+
+  /**
+   * Campaigns at the leader's request, once this member's disk has completed a write. With a hung
+   * disk it would depose the leader and be unable to replace it.
+   */
+  #takeOver(message: Message): void {
+    const { clock, settings, detector } = this.#options;
+    const isProbing = this.#transfer !== undefined;
+    this.#transfer = { message, untilMs: clock.monotonicMs() + settings.electionTimeoutMs };
+    const campaign = (): void => {
+      const transfer = this.#transfer;
+      this.#transfer = undefined;
+      // The leader gives up the transfer after an election timeout.
+      if (transfer === undefined || clock.monotonicMs() > transfer.untilMs) return;
+      if (this.#isStopped || !detector.takes(transfer.message)) return;
+      this.#status.transferTerm = transfer.message.term + 1;
+      this.#driver.node.step(transfer.message);
+      this.#driver.scheduler.wakeNow();
+    };
+    if (!isProbing && !this.#storageQueue.probe(campaign)) this.#transfer = undefined;
   }
 
   #heardLeader({ term, takesBound }: Message): void {

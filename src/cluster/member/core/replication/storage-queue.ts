@@ -32,6 +32,7 @@ interface Write {
   /** The commit index that this write makes durable; 0 if it writes none. */
   commit: number;
   isDone: boolean;
+  readonly onDone?: () => void;
 }
 
 export class StorageQueue {
@@ -86,6 +87,15 @@ export class StorageQueue {
     const write: Write = { responses: [], commit: 0, isDone: false };
     this.#writes.push(write);
     this.#write([], write);
+  }
+
+  /** Tests the disk with a write, and calls `onDone` once that is durable. False if it cannot. */
+  probe(onDone: () => void): boolean {
+    if (this.#isBroken || this.#blocked !== undefined) return false;
+    const write: Write = { responses: [], commit: 0, isDone: false, onDone };
+    this.#writes.push(write);
+    this.#write([], write);
+    return true;
   }
 
   #append(message: StorageMessage, write: Write): void {
@@ -151,6 +161,7 @@ export class StorageQueue {
   #done(write: Write): void {
     assert(!write.isDone, "a write completed twice");
     write.isDone = true;
+    if (!this.#isBroken) write.onDone?.();
     if (this.#writes[0] !== write || this.#isBroken) return;
     const responses: Message[] = [];
     let count = 0;
