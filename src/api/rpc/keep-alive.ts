@@ -101,7 +101,7 @@ class KeepAliveCall implements MovableStream {
     access.requireLeases(call, "write", [renewal.id]);
     renewal.isAskedHere = true;
     // The response header has the revision from before the renewal (LE-04).
-    const revision = Math.max(member.currentRevision, failover.forwarder.revisionSeenBy(call));
+    const revision = Math.max(member.currentRevision, failover.forwarder.seen.ofHost(call));
     member.leases.keepAlive(renewal.id, {
       done: (ttlSeconds) =>
         attempt(this.#context, call, () => this.#answer(renewal, revision, ttlSeconds)),
@@ -124,7 +124,7 @@ class KeepAliveCall implements MovableStream {
     remote.onMessage = (bytes) => {
       const header = decodeHeaderOf(bytes);
       const { ttlSeconds } = decodeLeaseKeepAliveResponse(bytes);
-      forwarder.sawRevision(header.revision);
+      forwarder.seen.add(this.#call, header.revision);
       this.#answer(renewal, header.revision, ttlSeconds);
     };
     remote.onEnd = (code, message) => {

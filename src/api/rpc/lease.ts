@@ -129,7 +129,7 @@ function timeToLive(context: RpcContext, call: ServerStream, bytes: Buffer): voi
   const request = decodeMessage(LeaseTimeToLiveRequestSchema, bytes);
   const respond = (times: LeaseAnswer): void => {
     context.access.requireKeys(call, times.keys);
-    const seen = context.failover.forwarder.revisionSeenBy(call);
+    const seen = context.failover.forwarder.seen.ofHost(call);
     call.respond(
       encodeMessage(LeaseTimeToLiveResponseSchema, {
         header: {

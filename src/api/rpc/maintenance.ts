@@ -82,6 +82,7 @@ export function maintenanceService(): Service {
     Alarm: {
       ...POLICY,
       caller: (bytes) => (decodeAlarmRequest(bytes).action === AlarmAction.GET ? "user" : "root"),
+      scope: (bytes) => (decodeAlarmRequest(bytes).action === AlarmAction.GET ? "read" : "write"),
       handle: alarm,
       audit: denials((bytes) => alarmFields(decodeAlarmRequest(bytes))),
       gateway: ["maintenance/alarm"],
@@ -243,7 +244,7 @@ function defragment(context: RpcContext, call: ServerStream): void {
 /** Streams the snapshot file in chunks, then its SHA-256 in a message of its own (MA-07). */
 async function snapshot(context: RpcContext, call: ServerStream): Promise<void> {
   const { member, failover } = context;
-  if (member.currentRevision < failover.forwarder.revisionSeenBy(call)) {
+  if (member.currentRevision < failover.forwarder.seen.ofHost(call)) {
     const refusal = await new Promise((resolve) =>
       member.readIndex({ done: resolve, refused: resolve }),
     );

@@ -145,7 +145,7 @@ class WatchCall implements MovingSink {
     if (!isLocal) this.#call.pauseMessages();
     // A watch without a start revision begins after every revision that the client may have seen.
     const own = member.isQuarantined ? 0 : member.currentRevision;
-    stream.create(request, Math.max(own, failover.forwarder.revisionSeenBy(this.#call)));
+    stream.create(request, Math.max(own, failover.forwarder.seen.ofHost(this.#call)));
   }
 
   #authorize(range: WatchedKeys): Watcher | undefined {

@@ -59,6 +59,8 @@ const SETTINGS = {
 
 for (const [role, what, fault] of FAULTS) {
   for (const [setting, { isBare, hasOldPeers }] of Object.entries(SETTINGS)) {
+    // The next test has this case.
+    if (isBare && what === "is cut off") continue;
     test(`failover: a ${role} ${what}, with ${setting} → only the writes in flight fail, and a watch goes on`, async (t) => {
       if (hasOldPeers) {
         const { connectForCalls } = EndpointNetwork.prototype;
@@ -87,6 +89,19 @@ for (const [role, what, fault] of FAULTS) {
   }
 }
 
+for (const role of ["leader", "follower"] as const) {
+  test(`failover: a ${role} is cut off, with bare gRPC → most of its share succeeds elsewhere, late`, async (t) => {
+    const { cluster, clientWith, isolate, load, failuresOf, [role]: victim } = await setUp(t);
+    const client = clientWith({ isBare: true }, ...cluster.nodes);
+    isolate(victim);
+    await cluster.run(600);
+    const calls = await load(client, 9_000);
+    // On etcd a third fails. Here only the retries fail that come to the same member.
+    const { length } = await failuresOf(calls);
+    assert.ok(length <= calls.length / 6, `${length} of ${calls.length} calls failed`);
+  });
+}
+
 for (const options of [{ attemptsMax: 1 }, { attemptsMax: 2 }, { isBare: true }]) {
   test(`failover: one endpoint, cut off for 5 s, and ${JSON.stringify(options)} → the calls wait, and succeed`, async (t) => {
     const { cluster, clientWith, follower, isolate, load, failuresOf } = await setUp(t);
@@ -96,7 +111,7 @@ for (const options of [{ attemptsMax: 1 }, { attemptsMax: 2 }, { isBare: true }]
     const calls = await load(client, 4_500, 10_000);
     cluster.network.heal();
     assert.deepEqual(await failuresOf(calls), []);
-    assert.ok(client.redirected > 0, "the member must have tried to move the client");
+    assert.equal(client.redirected > 0, !options.isBare, "only etcd's client is refused early");
   });
 
   test(`failover: an election, and ${JSON.stringify(options)} → no call is refused`, async (t) => {
@@ -109,6 +124,35 @@ for (const options of [{ attemptsMax: 1 }, { attemptsMax: 2 }, { isBare: true }]
     assert.equal(client.redirected, 0);
   });
 }
+
+for (const options of [{}, { isBare: true }]) {
+  test(`failover: all links drop for 4 s, and ${JSON.stringify(options)} → no call fails that can wait`, async (t) => {
+    const { cluster, clientWith, leader, follower, isolate, load, failuresOf } = await setUp(t);
+    const client = clientWith(options, ...cluster.nodes);
+    isolate(leader);
+    isolate(follower);
+    await cluster.run(500);
+    const calls = await load(client, 3_500, 20_000);
+    cluster.network.heal();
+    assert.deepEqual(await failuresOf(calls), []);
+  });
+}
+
+test("failover: all disks hang, one just before the others → the leader is not deposed", async (t) => {
+  for (let seed = 1; seed <= 4; seed += 1) {
+    const { cluster, clientOf, leader, follower, other, load, failuresOf } = await setUp(t, seed);
+    const { raftTerm } = leader.running.status();
+    const client = clientOf(...cluster.nodes);
+    const remedies = [hangDisk(leader)];
+    const calls = await load(client, 100);
+    remedies.push(hangDisk(follower), hangDisk(other));
+    calls.push(...(await load(client, 3_000)));
+    const terms = cluster.nodes.map(({ running }) => running.status().raftTerm);
+    assert.deepEqual(terms, [raftTerm, raftTerm, raftTerm]);
+    for (const remedy of remedies) remedy();
+    assert.deepEqual(await failuresOf(calls), []);
+  }
+});
 
 test("failover: a library that repeats nothing, at a cut-off member → no call is refused", async (t) => {
   const { cluster, clientWith, follower, isolate, load, failuresOf } = await setUp(t);

@@ -25,6 +25,7 @@ import {
 } from "#wire";
 import { TAKEN_BYTES_MAX } from "../../../src/api/rpc/failover/failover.ts";
 import { Forwarder } from "../../../src/api/rpc/failover/forwarder.ts";
+import { PeerLink } from "../../../src/api/rpc/failover/peer-link.ts";
 import { originOf } from "../../../src/api/rpc/failover/protocol.ts";
 import { ResponseRelay } from "../../../src/api/rpc/failover/response-relay.ts";
 import { prove } from "../../support/fixtures/proof.ts";
@@ -173,6 +174,82 @@ test("forwarding: the link is lost → the client sees no older revision, and ot
     [decodeHeaderOf(watch.messages[0]).revision, revisionsOf(watch)],
     [revision, []],
   );
+});
+
+test("forwarding: the link is lost → another client on the same host still reads", async (t) => {
+  const world = await setUp(t);
+  const { cluster, follower } = world;
+  await untilForwarding(world);
+  const [writer, reader] = [1, 2].map((port) =>
+    world.clientWith({ peer: { address: `host:${port}` } }, follower),
+  );
+  assert.equal(await cluster.settled(reader.call(RANGE, getOf(false))), "ok");
+  const { revision } = decodeHeaderOf(reader.response);
+  assert.equal(await cluster.settled(writer.call(PUT, putOf("k"))), "ok");
+  world.isolate(follower);
+  await cluster.run(2_000);
+  assert.equal(await cluster.settled(reader.call(RANGE, getOf(true))), "ok");
+  assert.equal(decodeHeaderOf(reader.response).revision, revision);
+  assert.notEqual(await cluster.settled(writer.call(RANGE, getOf(true))), "ok");
+});
+
+test("forwarding: 200 watches of one key → they wait for their member, and another stream goes on", async (t) => {
+  const world = await setUp(t);
+  const { cluster, leader, follower } = world;
+  const [crowd, single] = [1, 2].map(() => world.clientOf(follower).stream(WATCH, WATCH_K));
+  for (let count = 1; count < 200; count += 1) crowd.send(WATCH_K);
+  await cluster.run(100);
+  const { resume } = await untilForwarding(world);
+  const written: number[] = [];
+  for (let count = 0; count < 20; count += 1) {
+    written.push(await cluster.settled(cluster.putOn(leader, "k", "x".repeat(10_000))));
+    await cluster.run(200);
+  }
+  assert.ok(revisionsOf(crowd, 199).length <= 1, "the events must not be fetched for each watch");
+  const late = world.clientOf(follower).stream(WATCH, WATCH_K);
+  await cluster.run(1_200);
+  written.push(await cluster.settled(cluster.putOn(leader, "k", "1")));
+  await cluster.run(200);
+  assert.deepEqual(revisionsOf(late), written.slice(-1));
+  resume();
+  await cluster.run(2_000);
+  for (const id of [0, 199]) assert.deepEqual(revisionsOf(crowd, id), written);
+  assert.deepEqual([revisionsOf(single), crowd.hosts.length], [written, 1]);
+});
+
+for (const hasOldPeers of [false, true]) {
+  test(`forwarding: the alarms of a member ${hasOldPeers ? "whose peers do not accept the call → it" : "whose disk hangs → a peer"} answers`, async (t) => {
+    const world = await setUp(t);
+    const { cluster, follower } = world;
+    const { resume } = await untilForwarding(world);
+    if (hasOldPeers) {
+      const { stream } = PeerLink.prototype;
+      t.mock.method(PeerLink.prototype, "stream", function (_path, options) {
+        cluster.time.after(100, resume);
+        return stream.call(this, "/etcdserverpb.Maintenance/Unknown", options);
+      });
+    }
+    const client = world.clientWith(BARE, follower);
+    // An empty request lists the alarms. The other one disarms NOSPACE.
+    for (const request of [Buffer.alloc(0), Buffer.from([8, 2, 24, 1])]) {
+      const call = client.call("/etcdserverpb.Maintenance/Alarm", request);
+      assert.equal(await cluster.settled(call), "ok");
+    }
+  });
+}
+
+test("forwarding: its link queues up while the member catches up → it pauses", async (t) => {
+  const world = await setUp(t);
+  const { cluster, leader, follower, other } = world;
+  const { peerCalls, core } = follower.running;
+  core.network.isLossy = (id) => id === leader.running.id;
+  await cluster.until(() => peerCalls.forwardsTo !== undefined, "forwarding", 2_000);
+  const queued = { delayMinMs: 500, delayMaxMs: 500 };
+  cluster.network.setConditions(follower.host, other.host, queued);
+  await cluster.run(2_000);
+  assert.notEqual(peerCalls.forwardsTo, undefined, "nothing is being replicated");
+  void (await world.load(world.clientOf(leader), 500));
+  assert.equal(peerCalls.forwardsTo, undefined);
 });
 
 test("forwarding: the link breaks before the responses → a read is sent again, a write is not", async (t) => {

@@ -59,13 +59,50 @@ export const MEMBER: readonly Mutant[] = [
     },
   },
   {
+    name: "refused-by-two-members",
+    story: "Holdfast 0.7: when all links dropped, gRPC's one retry was refused by the next member.",
+    patches: [
+      {
+        file: "src/api/rpc/failover/route.ts",
+        search: "if (!isStall(state) || isPersistent) return",
+        replace: "if (facts.mayMove) return",
+      },
+    ],
+    trial: { kind: "test", file: "test/simulated/cluster/failover.test.ts", name: "links drop" },
+  },
+  {
+    name: "forwarded-event-for-each-watch",
+    story: "Holdfast 0.7: forwarded watches fetched each event once per watch, and starved Raft.",
+    patches: [
+      {
+        file: "src/api/rpc/failover/repeated-events.ts",
+        search: "if (bytes === 0) return true;",
+        replace: "if (bytes >= 0) return true;",
+      },
+    ],
+    trial: { kind: "test", file: "test/simulated/cluster/forwarding.test.ts", name: "200 watches" },
+  },
+  {
+    name: "leadership-to-hung-disk",
+    story: "Holdfast 0.7: when all disks stalled, a member that could not vote deposed the leader.",
+    patches: [
+      {
+        file: "src/cluster/member/core/replication/ready-loop.ts",
+        search:
+          "if (!isProbing && !this.#storageQueue.probe(campaign)) this.#transfer = undefined;",
+        replace: "campaign();",
+      },
+    ],
+    trial: { kind: "test", file: "test/simulated/cluster/failover.test.ts", name: "all disks" },
+  },
+  {
     name: "forwarded-twice",
     story: "A member forwards a call that was forwarded to it, so calls can go in a loop.",
     patches: [
       {
         file: "src/api/rpc/failover/failover.ts",
-        search: 'originOf(call) === undefined ? this.#search.reach : "nobody"',
-        replace: "this.#search.reach",
+        search: 'if (originOf(call) !== undefined) return "nobody";',
+        replace: "",
       },
     ],
     trial: { kind: "test", file: "test/simulated/cluster/forwarding.test.ts", name: "second hop" },

@@ -18,8 +18,8 @@ import type { PeerLink } from "./peer-link.ts";
 import { PeerSearch } from "./peer-search.ts";
 import { originOf } from "./protocol.ts";
 import { Redirects, SETTLE_MS } from "./redirects.ts";
-import { retriesNoConnection } from "./retries.ts";
-import { type Reach, type CallRoute, routeOf, wantsPeer } from "./route.ts";
+import { retriesNoConnection, retriesOf } from "./retries.ts";
+import { type Reach, type CallRoute, type RouteFacts, routeOf, wantsPeer } from "./route.ts";
 
 /**
  * Memory limit for calls that are waiting for a peer or being forwarded. Beyond it, calls are
@@ -75,6 +75,8 @@ export class Failover {
    * routed again at every heartbeat, and computing the scope means decoding the request.
    */
   readonly #admitted = new WeakMap<ServerCall, Taken>();
+  /** Calls whose method the peer did not know. */
+  readonly #unsupported = new WeakSet<ServerCall>();
   readonly #streams = new Map<ServerCall, MovableStream>();
   #redirects: Redirects | undefined;
   readonly #afterRecovery: (() => void)[] = [];
@@ -90,7 +92,7 @@ export class Failover {
   /** Routes a new call. */
   enter(call: ServerStream, method: LocalMethod, request: Buffer): void {
     if (method.policy.duration !== "long") call.keptRequest = request;
-    if (this.#options.member.serving.state === "serving" && !this.#isBehind(call)) {
+    if (this.#options.member.serving.state === "serving" && this.#aheadOf(call) === "nobody") {
       return method.serve(call, request);
     }
     this.#redirects?.arrived(call, request);
@@ -183,7 +185,7 @@ export class Failover {
       this.#redirects = undefined;
       for (const task of this.#afterRecovery.splice(0)) timers.after(electionTimeoutMs, task);
       if (this.#search.isIdle && this.#taken.size === 0)
-        return this.forwarder.forgetClientsIfCurrent();
+        return this.forwarder.seen.reached(member.currentRevision);
     }
     if (isHeartbeat) {
       this.#search.heartbeat();
@@ -231,7 +233,9 @@ export class Failover {
     if (serving.state === "serving") return;
     serving.withdraw((requester) => {
       const route = isCall(requester) ? this.#routeOfAdmitted(requester) : "serve";
-      return route === "forward" || route === "redirect";
+      return (
+        route !== "serve" && route !== "wait" && route !== "time out" && route !== "overloaded"
+      );
     }, WITHDRAWN);
   }
 
@@ -251,22 +255,23 @@ export class Failover {
     }
   }
 
+  /** Starts or stops the search for a peer. */
+  #updateSearch(): void {
+    this.#search.want(this.#needsPeer);
+  }
+
   /* Facts */
 
-  #updateSearch(): void {
+  get #needsPeer(): boolean {
     const { member } = this.#options;
     const { state } = member.serving;
+    if (!wantsPeer(state) || this.isClosed || isClusterCorrupt(member)) return false;
     // Search for a peer only if this member has client calls to forward. An ordinary learner serves
     // no clients, as in etcd. A read replica does, but must not forward while it is merely slow.
     // Its clients would see revisions that its store lacks, and it could no longer serve those
     // clients if its link then failed completely.
-    const hasClients = (): boolean =>
-      !member.isLearner ||
-      (member.replica.isServing && state !== "slow") ||
-      state === "catching up";
-    this.#search.want(
-      wantsPeer(state) && !this.isClosed && hasClients() && !isClusterCorrupt(member),
-    );
+    const isServingReplica = member.replica.isServing && state !== "slow";
+    return !member.isLearner || isServingReplica || state === "catching up";
   }
 
   /**
@@ -274,13 +279,15 @@ export class Failover {
    * over TLS is forwarded only to a peer that TLS has verified.
    */
   #reachOf(call: ServerCall): Reach {
-    this.#updateSearch();
+    if (!this.#needsPeer || this.#unsupported.has(call)) return "nobody";
     if (call.peer.isTls && this.#search.link?.isVerified === false && this.#hasSecret(call))
       return "nobody";
     // The peer must check the client's certificates, so they must fit.
     if ((this.#options.certificates?.chainOf(call.peer).length ?? 0) > FIELD_BYTES_MAX)
       return "nobody";
-    return originOf(call) === undefined ? this.#search.reach : "nobody";
+    if (originOf(call) !== undefined) return "nobody";
+    // The state may have changed since the last check.
+    return this.#search.isWanted ? this.#search.reach : "searching";
   }
 
   /**
@@ -293,13 +300,17 @@ export class Failover {
     return this.methods.get(call.path)?.policy.hasPassword === true;
   }
 
-  #isBehind(call: ServerCall): boolean {
-    return this.#options.member.currentRevision < this.forwarder.revisionSeenBy(call);
+  #aheadOf(call: ServerCall): RouteFacts["ahead"] {
+    const { seen } = this.forwarder;
+    const { member } = this.#options;
+    const revision = seen.ofHost(call);
+    if (revision === 0 || revision <= member.currentRevision) return "nobody";
+    return seen.ofClient(call) > member.currentRevision ? "its client" : "its host";
   }
 
   get #outage(): Redirects {
     const { member, clock } = this.#options;
-    return (this.#redirects ??= new Redirects(member.serving, clock));
+    return (this.#redirects ??= new Redirects(member.serving, clock, this.forwarder.seen));
   }
 
   #takenOf(method: LocalMethod, request: Buffer): Taken {
@@ -313,48 +324,38 @@ export class Failover {
     if (call.isOver || call.hasResponded) return "serve";
     const taken = this.#admitted.get(call) ?? this.#takenOf(method, call.keptRequest);
     this.#admitted.set(call, taken);
-    return this.#routeOf(call, taken);
+    return routeOf(this.#factsOf(call, taken));
   }
 
-  #routeOf(call: ServerCall, { method: { policy }, scope }: Taken): CallRoute {
-    const { member } = this.#options;
-    if (isClusterCorrupt(member)) return "serve";
-    const hasSpace = this.#hasSpaceFor(call);
-    return routeOf({
-      state: member.serving.state,
-      reach: hasSpace ? this.#reachOf(call) : "nobody",
-      scope,
-      // Streams need not wait for the store to catch up: a watch can start at a future revision.
-      isBehind: policy.duration !== "endless" && this.#isBehind(call),
-      mayMove: hasSpace && this.#mayMove(call, policy),
-    });
-  }
-
-  #hasSpaceFor(call: ServerCall): boolean {
-    return this.#takenBytes < TAKEN_BYTES_MAX || this.#taken.has(call as ServerStream);
-  }
-
-  #mayMove(call: ServerCall, { inQuarantine }: Policy): boolean {
-    const { member } = this.#options;
-    if (originOf(call) !== undefined) return retriesNoConnection(call);
-    // A client that requires a leader expects the "no leader" error, as in etcd.
-    if (member.leader === 0n && wantsLeader(call)) return false;
+  #factsOf(call: ServerCall, { method: { policy }, request, scope, sinceMs }: Taken): RouteFacts {
+    const { member, clock } = this.#options;
+    const { state } = member.serving;
+    const nowMs = clock.monotonicMs();
+    const startMs = call.startMs ?? sinceMs;
+    // Locks and streams may wait indefinitely. Other calls are subject to the request timeout.
+    const hasTimeout = policy.duration === "short" || !forwardsItself(policy);
+    const timeoutMs = hasTimeout ? requestTimeoutMsOf(this.#options) : Number.POSITIVE_INFINITY;
     // An operator must still be able to log in to a quarantined or halted member to examine it.
-    const needsOperator = member.isQuarantined || member.serving.state === "halted";
-    if (needsOperator && inQuarantine === "served") return false;
-    if (this.#refusesAtOnce(call)) return retriesNoConnection(call);
-    return this.#redirects?.mayMove(call) ?? call.connection !== undefined;
-  }
-
-  /**
-   * Whether to redirect the call by failing it immediately, instead of letting `Redirects` choose
-   * the moment. That is done if waiting would gain nothing, or if the call has no deadline.
-   * `Redirects` needs the deadline to recognize the client's retry.
-   */
-  #refusesAtOnce(call: ServerCall): boolean {
-    const { state } = this.#options.member.serving;
-    if (originOf(call) !== undefined || state === "stopping" || this.isClosed) return true;
-    return !isStall(state) && !Number.isFinite(call.deadlineMs) && retriesNoConnection(call);
+    const needsOperator = member.isQuarantined || state === "halted";
+    return {
+      state,
+      isClosing: this.isClosed,
+      isClusterCorrupt: isClusterCorrupt(member),
+      reach: this.#reachOf(call),
+      hasSpace: this.#takenBytes < TAKEN_BYTES_MAX || this.#taken.has(call as ServerStream),
+      scope,
+      isForwarded: originOf(call) !== undefined,
+      isPinned:
+        (member.leader === 0n && wantsLeader(call)) ||
+        (needsOperator && policy.inQuarantine === "served"),
+      // Streams need not wait for the store to catch up: a watch can start at a future revision.
+      ahead: policy.duration === "endless" ? "nobody" : this.#aheadOf(call),
+      hasDeadline: Number.isFinite(call.deadlineMs),
+      usedShare: (nowMs - startMs) / Math.min(call.deadlineMs - startMs, timeoutMs),
+      isOverdue: nowMs - sinceMs >= timeoutMs,
+      retries: retriesOf(call, request),
+      mayMove: this.#redirects?.mayMove(call) ?? call.connection !== undefined,
+    };
   }
 
   /* Actions */
@@ -362,15 +363,28 @@ export class Failover {
   #route(call: ServerStream, taken: Taken): void {
     if (hasGone(call, this.#options.clock.monotonicMs()))
       return failCall(call, errors.DeadlineExceeded);
-    switch (this.#routeOf(call, taken)) {
+    this.#updateSearch();
+    switch (routeOf(this.#factsOf(call, taken))) {
       case "serve":
         return this.#serve(call, taken);
       case "forward":
         return this.#forward(call, taken);
+      case "wait":
+        return this.#take(call, taken);
+      case "hold":
+        this.#outage.askToReconnect(call);
+        return this.#take(call, taken);
       case "redirect":
         return this.#redirect(call, taken);
-      case "wait":
-        return this.#wait(call, taken);
+      case "refuse":
+        return this.#refuse(call);
+      case "reset":
+        this.redirected += 1;
+        return call.refuse?.();
+      case "time out":
+        return failCall(call, errors.Timeout);
+      case "overloaded":
+        return failCall(call, errors.TooManyRequests);
     }
   }
 
@@ -384,7 +398,8 @@ export class Failover {
     const { link } = this.#search;
     assert(link !== undefined, "a call is forwarded only over a link");
     this.#take(call, taken);
-    const again = (): void => {
+    const again = (isUnsupported: boolean): void => {
+      if (isUnsupported) this.#unsupported.add(call);
       taken.forwarded = undefined;
       this.#reviewSoon();
     };
@@ -393,7 +408,6 @@ export class Failover {
   }
 
   #redirect(call: ServerStream, taken: Taken): void {
-    if (this.#refusesAtOnce(call)) return this.#refuse(call);
     const outcome = this.#outage.redirect(call, taken.request, taken.scope === "write");
     if (outcome === "stays") return this.#route(call, taken);
     if (outcome === "refused") return void (this.redirected += 1);
@@ -402,17 +416,6 @@ export class Failover {
       this.#settleTimer = undefined;
       this.#reviewCalls();
     });
-  }
-
-  #wait(call: ServerStream, taken: Taken): void {
-    if (!this.#hasSpaceFor(call)) return failCall(call, errors.TooManyRequests);
-    const { policy } = taken.method;
-    // Locks and streams may wait indefinitely. Other calls are subject to the request timeout.
-    const hasLimit = policy.duration === "short" || !forwardsItself(policy);
-    const waitedMs = this.#options.clock.monotonicMs() - taken.sinceMs;
-    if (hasLimit && waitedMs >= requestTimeoutMsOf(this.#options))
-      return failCall(call, errors.Timeout);
-    this.#take(call, taken);
   }
 
   #refuse(call: ServerCall): void {

@@ -39,7 +39,7 @@ export class ForwardedWatches {
   readonly canceling = new Set<WatchId>();
   readonly #remote: WatchRemote;
   readonly #sink: ForwardedSink;
-  readonly #onRevision: (revision: number) => void;
+  readonly #observe: (response: WatchResponse) => void;
   /**
    * The create request of each watch, with `startRevision` updated to the watch's next revision.
    */
@@ -49,10 +49,14 @@ export class ForwardedWatches {
   #sentRevision = 0;
   #awaitsProgress = false;
 
-  constructor(remote: WatchRemote, sink: ForwardedSink, onRevision: (revision: number) => void) {
+  constructor(
+    remote: WatchRemote,
+    sink: ForwardedSink,
+    observe: (response: WatchResponse) => void,
+  ) {
     this.#remote = remote;
     this.#sink = sink;
-    this.#onRevision = onRevision;
+    this.#observe = observe;
     remote.onEnd = (_code, message) => sink.lost(message);
     remote.onMessage = (message) => {
       const note = decodeNote(message);
@@ -145,7 +149,7 @@ export class ForwardedWatches {
   #onResponse(response: WatchResponse): boolean {
     const { watchId, events, fragment } = response;
     const { revision } = response.header;
-    this.#onRevision(revision);
+    this.#observe(response);
     if (response.created) return this.#onCreated(response);
     if (response.canceled) {
       this.#watches.delete(watchId);

@@ -6,7 +6,6 @@
  */
 import { Code, errors } from "#errors";
 import type { ClientCall, ServerCall, ServerStream } from "#grpc";
-import { identityOfPeer } from "#io";
 import { tokenOf } from "../access.ts";
 import { InternalCall } from "../caller-client.ts";
 import type { RpcOptions } from "../options.ts";
@@ -17,11 +16,12 @@ import {
   decodeField,
   encodeField,
   ORIGIN_FIELD,
-  originOf,
   SESSION,
   SESSION_FIELD,
 } from "./protocol.ts";
+import { RepeatedEvents } from "./repeated-events.ts";
 import { ResponseRelay } from "./response-relay.ts";
+import { SeenRevisions } from "./seen-revisions.ts";
 
 /** The client's metadata that the serving member needs. */
 const PASSED_FIELDS = ["token", "authorization", "grpcgateway-accept"];
@@ -30,48 +30,17 @@ const PASSED_FIELDS = ["token", "authorization", "grpcgateway-accept"];
  * limit. Every valid token fits.
  */
 export const FIELD_BYTES_MAX = 16 * 1024;
-/**
- * The most clients that are tracked as having seen forwarded responses. Beyond this limit, every
- * client is assumed to have seen them.
- */
-const CLIENTS_MAX = 10_000;
 
 export class Forwarder {
   /** Calls and streams that were forwarded. */
   count = 0;
+  readonly seen = new SeenRevisions();
+  readonly repeats = new RepeatedEvents();
   readonly #options: RpcOptions;
-  /** The highest revision in a forwarded response. */
-  #revision = 0;
-  /** The clients that may have seen `#revision`, identified by certificate or by host. */
-  readonly #clients = new Set<string>();
 
   constructor(options: RpcOptions) {
     this.#options = options;
   }
-
-  /**
-   * The highest revision that the call's client may have seen through forwarding. The local store
-   * may not have reached it yet.
-   */
-  revisionSeenBy(call: ServerCall): number {
-    const { size } = this.#clients;
-    const isAmong =
-      size >= CLIENTS_MAX || (size > 0 && this.#clients.has(identityOfPeer(call.peer)));
-    return originOf(call)?.revision ?? (isAmong ? this.#revision : 0);
-  }
-
-  /**
-   * Clears the tracked clients if the local store has reached the highest forwarded revision. Call
-   * it only while no forwarded call is in progress.
-   */
-  forgetClientsIfCurrent(): void {
-    const isCurrent = this.#options.member.currentRevision >= this.#revision;
-    if (isCurrent && this.#clients.size > 0) this.#clients.clear();
-  }
-
-  readonly sawRevision = (revision: number): void => {
-    this.#revision = Math.max(this.#revision, revision);
-  };
 
   /** Opens a call to the peer, with the method, credentials and deadline of the client's `call`. */
   open(link: PeerLink, call: ServerCall): ClientCall {
@@ -87,7 +56,7 @@ export class Forwarder {
       identity: call.identity,
       session: owner && { token, owner },
       isStep: call instanceof InternalCall,
-      revision: Math.max(this.#revision, member.isQuarantined ? 0 : member.currentRevision),
+      revision: Math.max(this.seen.highest, member.isQuarantined ? 0 : member.currentRevision),
       statusMs: link.status?.sentMs ?? 0,
     });
     const metadata = [ORIGIN_FIELD, origin];
@@ -103,7 +72,6 @@ export class Forwarder {
     const deadlineMs = call instanceof InternalCall ? Number.POSITIVE_INFINITY : call.deadlineMs;
     const timeoutMs = Math.max(1, deadlineMs - clock.monotonicMs());
     this.count += 1;
-    if (this.#clients.size < CLIENTS_MAX) this.#clients.add(identityOfPeer(call.peer));
     return link.stream(call.path, { metadata, ...(Number.isFinite(timeoutMs) && { timeoutMs }) });
   }
 
@@ -116,11 +84,13 @@ export class Forwarder {
     call: ServerStream,
     request: Buffer,
     isWrite: boolean,
-    again: () => void,
+    again: (isUnsupported: boolean) => void,
   ): ClientCall {
     const { member } = this.#options;
     const remote = this.open(link, call);
-    const responses = new ResponseRelay(call, member.id, this.sawRevision);
+    const responses = new ResponseRelay(call, member.id, (revision) =>
+      this.seen.add(call, revision),
+    );
     addIncarnation(this.#options, call);
     // Detach the audit hook here, because the serving member writes the call's audit line.
     const { onStatus } = call;
@@ -135,16 +105,19 @@ export class Forwarder {
     remote.onEnd = (code, message) => {
       if (call.isOver) return;
       if (code === Code.OK) return call.end();
-      const isRefused = remote.isUnprocessed || message === errors.NoConnection.message;
+      // A peer of an older release accepts fewer methods.
+      const isUnsupported = code === Code.UNIMPLEMENTED && remote.trailers !== undefined;
+      const isRefused =
+        isUnsupported || remote.isUnprocessed || message === errors.NoConnection.message;
       const isLost = remote.trailers === undefined && code !== Code.DEADLINE_EXCEEDED;
       if (!isRefused && !isLost) return call.fail(code, message);
-      if (isRefused) link.refused();
+      if (isRefused && !isUnsupported) link.refused();
       if (call.hasResponded || (isWrite && !isRefused)) {
         return failCall(call, errors.TimeoutDueToConnectionLost);
       }
       call.onStatus = onStatus;
       call.onDrain = undefined;
-      again();
+      again(isUnsupported);
     };
     remote.send(request);
     remote.halfClose();

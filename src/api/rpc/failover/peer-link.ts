@@ -1,7 +1,7 @@
 /** A connection to one other member, over which this one forwards its clients' calls. */
 import { errorText } from "#base";
 import { type ClientCall, type ClientGroup, GRPC_LIMITS_DEFAULT, type GrpcClient } from "#grpc";
-import type { Connection } from "#io";
+import type { Clock, Connection } from "#io";
 import { parseAs } from "#schema";
 import type { RpcOptions } from "../options.ts";
 import { PEER_STATUS, type PeerStatus, STATUS_PATH } from "./protocol.ts";
@@ -13,6 +13,7 @@ const STREAM_WINDOW_BYTES = 256 * 1024;
  * the network drops large packets, the request is never answered, and the link is never used.
  */
 const FIRST_PROBE_BYTES = 10_000;
+const DRIFT_MS = 0.5;
 const LIMITS = { http2: { ...GRPC_LIMITS_DEFAULT.http2, streamWindowBytes: STREAM_WINDOW_BYTES } };
 
 export class PeerLink {
@@ -27,19 +28,25 @@ export class PeerLink {
   silentTicks = 0;
   /** How long it took to connect, in heartbeat intervals. */
   dialTicks = 0;
+  /** How much later than the fastest one the last status arrived, because data was queued. */
+  queuedMs = 0;
   /** Whether the link has TLS, and the peer's certificate was verified. */
   isVerified = false;
   readonly #onChange: () => void;
+  readonly #clock: Clock;
+  /** The lowest difference between a status's arrival and its `sentMs`. */
+  #offsetMs = Number.POSITIVE_INFINITY;
   #client: GrpcClient | undefined;
   #statusCall: ClientCall | undefined;
 
   constructor(
-    { member, logger }: RpcOptions,
+    { member, logger, clock }: RpcOptions,
     group: ClientGroup,
     id: bigint,
     onChange: () => void,
   ) {
     this.id = id;
+    this.#clock = clock;
     this.#onChange = onChange;
     member.peerCalls
       .connect(id, (connection) => this.#open(group, connection))
@@ -79,6 +86,12 @@ export class PeerLink {
     this.phase = phase;
     this.status = status;
     this.silentTicks = 0;
+    if (status !== undefined) {
+      const offsetMs = this.#clock.monotonicMs() - status.sentMs;
+      // The margin lets the lowest value follow the drift between the two clocks.
+      this.#offsetMs = Math.min(this.#offsetMs + DRIFT_MS, offsetMs);
+      this.queuedMs = offsetMs - this.#offsetMs;
+    }
     this.#onChange();
   }
 

@@ -28,19 +28,26 @@ const TIMES = {
   redial: 0.3,
   /** Links stay open this long after a recovery, since a slow member may soon need them again. */
   linger: 2,
+  /** Replication is under way if an entry was applied within this time. */
+  replicating: 1,
+  /** How long forwarding pauses after it has filled a link that replication needs. */
+  pause: 1,
 } as const;
 
 export class PeerSearch {
   reach: Reach = "nobody";
   /** The link to forward calls over. Defined if and only if `reach` is "peer". */
   link: PeerLink | undefined;
+  isWanted = false;
   readonly #options: RpcOptions;
   readonly #group: ClientGroup;
   readonly #onChange: () => void;
   readonly #links = new Map<bigint, PeerLink>();
-  #isWanted = false;
   /** Heartbeats since the search began or ended, or since a serving peer was last available. */
   #ticks = 0;
+  #applied: number | undefined;
+  #ticksSinceApplied = Number.POSITIVE_INFINITY;
+  #ticksSinceCongested = Number.POSITIVE_INFINITY;
 
   /** `onChange` is called when `reach` or `link` has changed. */
   constructor(options: RpcOptions, onChange: () => void) {
@@ -50,20 +57,22 @@ export class PeerSearch {
   }
 
   get isIdle(): boolean {
-    return !this.#isWanted && this.#links.size === 0;
+    return !this.isWanted && this.#links.size === 0;
   }
 
   want(isWanted: boolean): void {
-    if (isWanted === this.#isWanted) return;
-    this.#isWanted = isWanted;
+    if (isWanted === this.isWanted) return;
+    this.isWanted = isWanted;
     this.#ticks = 0;
+    this.#applied = undefined;
+    this.#ticksSinceApplied = Number.POSITIVE_INFINITY;
     this.#dial();
     this.#choose();
   }
 
   heartbeat(): void {
     this.#ticks = this.link === undefined ? this.#ticks + 1 : 0;
-    const isUnneeded = !this.#isWanted && this.#isPast(this.#ticks, TIMES.linger);
+    const isUnneeded = !this.isWanted && this.#isPast(this.#ticks, TIMES.linger);
     for (const link of [...this.#links.values()]) {
       link.heartbeat();
       const hasEnded = link.phase === "ended" && this.#isPast(link.silentTicks, TIMES.redial);
@@ -72,8 +81,28 @@ export class PeerSearch {
       this.#links.delete(link.id);
       link.close();
     }
+    this.#ticksSinceCongested += 1;
+    if (this.isWanted) this.#watchCongestion();
     this.#dial();
     this.#choose();
+  }
+
+  /**
+   * Raft's messages share the network with forwarded calls, and only they can end the stall. While
+   * none are being applied, as with a hung disk, a pause would gain nothing.
+   */
+  #watchCongestion(): void {
+    const { member, heartbeatMs } = this.#options;
+    const applied = member.status().raftAppliedIndex;
+    const hasApplied = applied > (this.#applied ?? applied);
+    this.#applied = applied;
+    this.#ticksSinceApplied = hasApplied ? 0 : this.#ticksSinceApplied + 1;
+    const isCongested =
+      !this.#isPast(this.#ticksSinceApplied, TIMES.replicating) &&
+      [...this.#links.values()].some(
+        (link) => this.isHeard(link) && link.queuedMs > member.serving.thresholdTicks * heartbeatMs,
+      );
+    if (isCongested) this.#ticksSinceCongested = 0;
   }
 
   /** Whether the member at the other end is known to be alive. */
@@ -93,7 +122,7 @@ export class PeerSearch {
   }
 
   #dial(): void {
-    if (!this.#isWanted) return;
+    if (!this.isWanted) return;
     const { member } = this.#options;
     for (const id of member.peerCalls.voters) {
       if (id === member.id || this.#links.has(id)) continue;
@@ -115,7 +144,8 @@ export class PeerSearch {
       one?.status?.isServing === true &&
       this.isHeard(one) &&
       !(serving.state === "slow" && isPoor(one));
-    const link = this.#isWanted ? [this.link, ...this.#links.values()].find(serves) : undefined;
+    const mayForward = this.isWanted && this.#isPast(this.#ticksSinceCongested, TIMES.pause);
+    const link = mayForward ? [this.link, ...this.#links.values()].find(serves) : undefined;
     const reach = link === undefined ? this.#reachWithoutPeer() : "peer";
     if (link === this.link && reach === this.reach) return;
     if (link !== undefined) {
@@ -129,7 +159,7 @@ export class PeerSearch {
   }
 
   #reachWithoutPeer(): Reach {
-    if (!this.#isWanted) return "nobody";
+    if (!this.isWanted) return "nobody";
     const { id, peerCalls, serving } = this.#options.member;
     const links = [...this.#links.values()];
     const mayServe = links.some(({ phase }) => phase === "dialing" || phase === "open");

@@ -16,6 +16,7 @@ import { isReady, isStall, type MemberServing } from "#member";
 import { failCall } from "../status.ts";
 import { DEADLINE_SKEW_MS, Refusals } from "./refusals.ts";
 import { type StreamRefusal, retriedRefusalOf, retriesNoConnection } from "./retries.ts";
+import type { SeenRevisions } from "./seen-revisions.ts";
 
 /**
  * After a GOAWAY, the handshake of the client's next connection is delayed this long. Retries are
@@ -51,6 +52,7 @@ interface Client {
 export class Redirects {
   readonly #serving: Pick<MemberServing, "age" | "state">;
   readonly #clock: Clock;
+  readonly #seen: SeenRevisions;
   readonly #startMs: number;
   readonly #clients = new WeakMap<CallConnection, Client>();
   readonly #refusals = new Refusals<Client>();
@@ -58,7 +60,8 @@ export class Redirects {
   /** Set during `inOnePass`: the calls collected to be refused by a GOAWAY, with their requests. */
   #batch: Map<ServerCall, Buffer> | undefined;
 
-  constructor(serving: Pick<MemberServing, "age" | "state">, clock: Clock) {
+  constructor(serving: Pick<MemberServing, "age" | "state">, clock: Clock, seen: SeenRevisions) {
+    this.#seen = seen;
     this.#serving = serving;
     this.#clock = clock;
     this.#startMs = clock.monotonicMs();
@@ -101,14 +104,12 @@ export class Redirects {
     const nowMs = this.#clock.monotonicMs();
     const means = this.#meansOf(call, request, isWrite, client);
     if (means === "none") {
-      if (nowMs - connection.readyMs >= GOAWAY_PERIOD_MS && !isReady(this.#serving)) {
-        this.#goAway(connection);
-      }
+      this.askToReconnect(call);
       this.#staying.add(call);
       return "stays";
     }
     if (!this.#isDue(call, client, means, nowMs)) return "later";
-    this.#goAway(connection);
+    this.#goAway(call);
     if (means === "goaway") {
       this.#batch?.set(call, request);
       return "later";
@@ -122,6 +123,12 @@ export class Redirects {
     if (means === "reset") call.refuse?.();
     else failCall(call, errors.NoConnection);
     return "refused";
+  }
+
+  /** Sends a GOAWAY if one is due, which fails no call. */
+  askToReconnect(call: ServerCall): void {
+    const ageMs = this.#clock.monotonicMs() - (call.connection as CallConnection).readyMs;
+    if (ageMs >= GOAWAY_PERIOD_MS && !isReady(this.#serving)) this.#goAway(call);
   }
 
   /**
@@ -159,7 +166,7 @@ export class Redirects {
     const { verdict, goAwayMs } = this.#clientOf(call.connection);
     const isPending = this.#clock.monotonicMs() - goAwayMs < 2 * HANDSHAKE_DELAY_MS;
     if (isHarmless ? verdict === "came back" : verdict !== "left" || isPending) return false;
-    this.#goAway(call.connection);
+    this.#goAway(call);
     failCall(call, errors.NoConnection);
     return true;
   }
@@ -200,7 +207,9 @@ export class Redirects {
     return means !== "status" ? age >= 1 || client.goAwayMs <= nowMs : !isReady(this.#serving);
   }
 
-  #goAway(connection: CallConnection): void {
+  #goAway(call: ServerCall): void {
+    const connection = call.connection as CallConnection;
+    this.#seen.sendAway(call, this.#clock.monotonicMs());
     const client = this.#clientOf(connection);
     client.goAwayMs = Math.min(client.goAwayMs, this.#clock.monotonicMs());
     connection.goAway(HANDSHAKE_DELAY_MS);

@@ -2,6 +2,7 @@
 import type { ServerCall } from "#grpc";
 import { InternalCall } from "../caller-client.ts";
 import { originOf } from "./protocol.ts";
+import type { Retries } from "./route.ts";
 
 /**
  * The largest request that gRPC is assumed to retry. By default, its retry buffer holds 256 KiB per
@@ -35,6 +36,11 @@ export function retriedRefusalOf(call: ServerCall, request: Buffer): StreamRefus
     const [, major = 0, minor = 0] = pattern.exec(agent)?.map(Number) ?? [];
     return major > majorMin || (major === majorMin && minor >= minorMin);
   })?.[3];
+}
+
+export function retriesOf(call: ServerCall, request: Buffer): Retries {
+  if (retriesNoConnection(call)) return "often";
+  return retriedRefusalOf(call, request) === "reset" ? "once after a reset" : "perhaps";
 }
 
 /**

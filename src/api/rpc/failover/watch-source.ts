@@ -5,6 +5,7 @@ import { errors } from "#errors";
 import type { ServerStream } from "#grpc";
 import { isReady, isStall } from "#member";
 import type { WatchSink, WatchStream } from "#watch";
+import type { WatchResponse } from "#wire";
 import { tokenOf } from "../access.ts";
 import { InternalCall } from "../caller-client.ts";
 import type { RpcContext } from "../context.ts";
@@ -44,6 +45,8 @@ export class WatchSource implements MovableStream {
   #link: PeerLink | undefined;
   /** After a peer has ended the stream, the stream is not forwarded again before this time. */
   #retryMs = 0;
+  /** Set if its events were too many repeats for the link. It then waits for this member. */
+  #isTooCostly = false;
 
   constructor(context: RpcContext, call: ServerStream, sink: MovingSink) {
     this.#context = context;
@@ -61,6 +64,7 @@ export class WatchSource implements MovableStream {
   }
 
   check(): number {
+    if (this.#context.member.serving.state === "serving") this.#isTooCostly = false;
     const moves = this.follow(false);
     if (this.isLocal) this.#redirect();
     return moves;
@@ -92,7 +96,9 @@ export class WatchSource implements MovableStream {
    */
   #choose(hasRequest: boolean): PeerLink | undefined {
     const { failover, member, clock } = this.#context;
-    const link = failover.linkFor(this.#call);
+    // A quarantined member cannot keep a stream waiting.
+    const waits = this.#isTooCostly && !member.isQuarantined;
+    const link = waits ? undefined : failover.linkFor(this.#call);
     if (link === this.#link || this.#sink.isInFragments) return this.#link;
     const { state, age } = member.serving;
     const { nextRevision } = this.stream;
@@ -113,6 +119,13 @@ export class WatchSource implements MovableStream {
     return link?.status !== undefined && this.stream.nextRevision <= link.status.compactRevision;
   }
 
+  readonly #observe = ({ header, events }: WatchResponse): void => {
+    const { failover, clock } = this.#context;
+    const { seen, repeats } = failover.forwarder;
+    seen.add(this.#call, header.revision);
+    if (!repeats.admits(events, clock.monotonicMs())) this.#isTooCostly = true;
+  };
+
   #move(link: PeerLink | undefined): number {
     const {
       member,
@@ -125,7 +138,7 @@ export class WatchSource implements MovableStream {
     this.stream =
       link === undefined
         ? member.kv.openWatchStream(this.#sink)
-        : new ForwardedWatches(forwarder.open(link, this.#call), this.#sink, forwarder.sawRevision);
+        : new ForwardedWatches(forwarder.open(link, this.#call), this.#sink, this.#observe);
     this.stream.resume(position);
     if (before instanceof ForwardedWatches)
       for (const id of before.canceling) this.stream.cancel(id);
@@ -153,6 +166,6 @@ export class WatchSource implements MovableStream {
     if (isWaiter) return failover.redirectStream(call, true);
     if (!wantsLeader(call) || !gate.mayReopen || !(this.stream as WatchStream).isResumable) return;
     // A client with a token may have to log in to reopen the stream, and cannot do that here.
-    failover.redirectStream(call, retriesNoConnection(call) && tokenOf(call) === undefined);
+    if (retriesNoConnection(call)) failover.redirectStream(call, tokenOf(call) === undefined);
   }
 }
