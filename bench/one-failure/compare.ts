@@ -37,7 +37,7 @@ const USAGE = `npm run build && node bench/one-failure/compare.ts [options]
 ${Object.entries(CHOICES)
   .map(([name, values]) => `${name.toUpperCase()}: ${values.join(", ")}`)
   .join("\n")}
-link needs a follower. kubernetes needs one or other, and none or certificate.
+link and crowd need a follower. kubernetes needs one or other, and none or certificate.
 HOLDFAST_UNDER_TEST names another dist/program/main.js, and PYTHON another Python with grpcio.`;
 
 const flags = flagsOf(

@@ -1,14 +1,15 @@
-/** The ways in which one member fails, and how many requests each may cost on Holdfast. */
+/** The ways in which members fail, and how many requests each may cost on Holdfast. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { poll, run } from "../../test/support/harness/process.ts";
+import { startCrowd } from "./crowd.ts";
 import type { Lab, LabMember } from "./lab.ts";
 
 export interface Fault {
   /** Undefined if the result is only reported. */
   readonly failedMax: number | undefined;
-  /** The member is only slow, and so keeps its watches. */
+  /** No other member can take over the watches, or this one is only slow and keeps them. */
   readonly delaysWatches?: true;
   /** Runs before the load starts. */
   readonly prepare?: (lab: Lab) => Promise<void>;
@@ -17,6 +18,8 @@ export interface Fault {
 }
 
 const MARK = "hello-hello";
+/** Short enough for a call to outlast the fault and an election. */
+const BRIEF_MS = 2_800;
 
 async function sh({ prefix }: LabMember, script: string): Promise<void> {
   const { code, stderr } = await run("env", [...prefix, "sh", "-ec", script]);
@@ -127,6 +130,45 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
       await lab.tryCtl(victim, "endpoint hashkv");
       if (lab.kind === "etcd") return;
       await poll("the repair begins", () => victim.process.stderr.includes("quarantin"));
+    },
+  },
+  blackout: {
+    failedMax: 25,
+    delaysWatches: true,
+    async cause(_, lab) {
+      const input = `ip saddr { ${lab.members.map(({ peerHost }) => peerHost).join()} }`;
+      await Promise.all(lab.members.map((member) => drop(member, { input })));
+      await sleep(BRIEF_MS);
+      await restoreLinks(lab);
+    },
+  },
+  stall: {
+    failedMax: 3,
+    delaysWatches: true,
+    cause: (_, lab) => Promise.all(lab.members.map(({ disk }) => disk.stall(1, BRIEF_MS, 0))),
+  },
+  two: {
+    failedMax: 25,
+    delaysWatches: true,
+    async cause(victim, lab) {
+      await Promise.all([
+        sever(victim, lab.members),
+        lab.otherThan(victim).disk.stall(1, BRIEF_MS, 0),
+      ]);
+      await restoreLinks(lab);
+    },
+  },
+  crowd: {
+    failedMax: 25,
+    delaysWatches: true,
+    async cause(victim, lab) {
+      const leader = await lab.leader();
+      const check = await startCrowd(lab, victim);
+      victim.network.throttle(victim.peerHost, "5mbit");
+      await sever(victim, [leader]);
+      await sleep(BRIEF_MS);
+      await restoreLinks(lab);
+      await check();
     },
   },
   // No server can end the calls that a client has sent to a dead host.

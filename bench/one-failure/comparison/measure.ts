@@ -18,12 +18,16 @@ import type { Outcome } from "./verdict.ts";
 const LEAD_IN_MS = 500;
 /** Long enough for a lease to expire, even if an election has extended it. */
 const FAULT_SECONDS = TTL_SECONDS + 4;
-/** A supervisor restarts a process at once. The other two faults end by themselves. */
+/** A supervisor restarts a process at once. The other faults end by themselves. */
 const SHORT_FAULT_SECONDS: Partial<Record<Row["fault"], number>> = {
   stop: 1,
   kill: 1,
   hiccup: 0,
   corrupt: 0,
+  blackout: 0,
+  stall: 0,
+  two: 0,
+  crowd: 0,
 };
 const AFTER_MS = 1_500;
 

@@ -13,6 +13,10 @@ export const CHOICES = {
     "freeze",
     "hiccup",
     "corrupt",
+    "blackout",
+    "stall",
+    "two",
+    "crowd",
   ],
   role: ["leader", "follower"],
   endpoints: ["one", "other", "all", "service"],
@@ -23,7 +27,7 @@ export const CHOICES = {
 export type Row = { readonly [Name in keyof typeof CHOICES]: (typeof CHOICES)[Name][number] };
 
 function isPossible({ fault, role, endpoints, library, credentials }: Row): boolean {
-  if (fault === "link" && role === "leader") return false;
+  if ((fault === "link" || fault === "crowd") && role === "leader") return false;
   if (library !== "kubernetes") return true;
   return ["one", "other"].includes(endpoints) && ["none", "certificate"].includes(credentials);
 }
