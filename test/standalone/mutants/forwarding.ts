@@ -39,8 +39,8 @@ export const FORWARDING: readonly Mutant[] = [
       "A member serves reads from its store, which is older than a response that it forwarded.",
     patches: [
       {
-        file: FORWARDER,
-        search: "this.#revision = Math.max(this.#revision, revision);",
+        file: "src/api/rpc/failover/seen-revisions.ts",
+        search: "this.#highest = Math.max(this.#highest, revision);",
         replace: "",
       },
     ],
