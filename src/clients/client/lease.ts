@@ -117,6 +117,7 @@ export class Lease {
 
   /** Renews the lease once. Rejects with LeaseNotFound when the server does not know it. */
   async keepAliveOnce(id: bigint, options: CallOptions = {}): Promise<LeaseKeepAliveResponse> {
+    this.#releases.cancel(String(id));
     const response = await this.#core.unary(RENEW_ONCE, { id }, options);
     if (response.ttlSeconds > 0) return response;
     throw new ClientError(errors.LeaseNotFound.code, errors.LeaseNotFound.message);

@@ -70,3 +70,54 @@ test("lease.revoke: is refused, or the ID is granted again → is not repeated",
   assert.equal(count("LeaseRevoke"), 2);
   world.client.close();
 });
+
+test("lease.revoke: the ID is granted again while the call is in flight → is not repeated", async () => {
+  const { world, state, count, idle } = await open();
+  const { lease } = world.client;
+  state.fault = "silence";
+  const failed = assert.rejects(lease.revoke(9n), { id: "DeadlineExceeded" });
+  await world.end(lease.grant(60, { id: 9n }));
+  await world.end(failed);
+  state.fault = undefined;
+  await idle();
+  assert.equal(count("LeaseRevoke"), 1);
+  world.client.close();
+});
+
+test("lease.revoke: the program repeats it with success, or renews the lease → the client stops", async () => {
+  const { world, state, count, idle } = await open();
+  const { lease } = world.client;
+  for (const [next, revocations] of [
+    [() => lease.revoke(9n), 2],
+    [() => assert.rejects(lease.keepAliveOnce(9n, { timeoutMs: 100 })), 1],
+  ] as const) {
+    const before = count("LeaseRevoke");
+    state.fault = "silence";
+    const failed = assert.rejects(lease.revoke(9n), { id: "DeadlineExceeded" });
+    await world.end(
+      failed.then(async () => {
+        state.fault = undefined;
+        await next();
+      }),
+    );
+    await idle();
+    assert.equal(count("LeaseRevoke") - before, revocations);
+  }
+  world.client.close();
+});
+
+test("campaign: a resignation is in flight, and then times out → nothing deletes the new key", async () => {
+  const { world, state, count, idle, session } = await open();
+  const election = world.client.election("lock");
+  const leadership = await world.end(election.campaign(session, "a"));
+  state.fault = "silence";
+  const failed = assert.rejects(leadership.resign(), { id: "DeadlineExceeded" });
+  await world.end(new Promise<void>((done) => world.time.after(500, done)));
+  state.fault = undefined;
+  await world.end(election.campaign(session, "b"));
+  const whenElected = count("Txn");
+  await world.end(failed);
+  await idle();
+  assert.equal(count("Txn"), whenElected);
+  world.client.close();
+});

@@ -58,8 +58,8 @@ export const CLIENT_LIBRARY: readonly Mutant[] = [
     patches: [
       {
         file: `${CLIENT}/releases.ts`,
-        search: "if (!this.#pending.has(name)) {",
-        replace: "if (!this.#pending.has(name) && until === undefined) {",
+        search: "if (!release.isRepeating) {",
+        replace: "if (!release.isRepeating && until === undefined) {",
       },
     ],
     trial: PATTERNS,
@@ -70,8 +70,8 @@ export const CLIENT_LIBRARY: readonly Mutant[] = [
     patches: [
       {
         file: `${CLIENT}/releases.ts`,
-        search: "if (!this.#pending.has(name)) {",
-        replace: "if (!this.#pending.has(name) && until !== undefined) {",
+        search: "if (!release.isRepeating) {",
+        replace: "if (!release.isRepeating && until !== undefined) {",
       },
     ],
     trial: PATTERNS,
