@@ -1,7 +1,7 @@
 /** What a program in plain JavaScript may pass. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { World } from "../../../test/support/fixtures/client.ts";
+import { headerAnswer, World } from "../../../test/support/fixtures/client.ts";
 import { compare, connect, op } from "./index.ts";
 
 const txn = (client, parts) =>
@@ -56,8 +56,12 @@ test("options: other properties, and values that have always worked → are acce
     { requestId: 7, retries: 3, type: "x", endpoints: [], incarnation: "a", ttl: 5 },
     { timeout: 5, timeoutMs: 5_000, limits: undefined },
     { limit: "10", keysOnly: 1, prefix: "", revision: null },
+    { limit: false, revision: false },
   ]) {
     assert.equal((await world.end(world.client.kv.get("k", options))).count, 1);
   }
+  // As from `isTemporary && id`.
+  world.server(0).behavior = () => headerAnswer();
+  await world.end(world.client.kv.put("k", "v", { lease: false }));
   world.client.close();
 });

@@ -1,6 +1,6 @@
 /**
  * The valid options of each call. A value outside its declared type is accepted if it has always
- * had its evident meaning, such as "10" for a limit.
+ * had its evident meaning, such as "10" for a limit, or the false of `isTemporary && id`.
  */
 import { OptionCheck, type Rule } from "./option-check.ts";
 
@@ -16,11 +16,12 @@ const TRUTHY: Rule = {
 export const NUMBER: Rule = {
   expected: "a number",
   accepts: (value) =>
-    (typeof value === "number" || typeof value === "string") && !Number.isNaN(Number(value)),
+    value === false ||
+    ((typeof value === "number" || typeof value === "string") && !Number.isNaN(Number(value))),
 };
 const ID: Rule = {
   expected: "a bigint",
-  accepts: (value) => typeof value === "bigint" || typeof value === "string",
+  accepts: (value) => typeof value === "bigint" || typeof value === "string" || value === false,
 };
 const FUNCTION: Rule = { expected: "a function", accepts: (value) => typeof value === "function" };
 const OBJECT: Rule = { expected: "an object", accepts: (value) => typeof value === "object" };
