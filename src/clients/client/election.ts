@@ -109,7 +109,9 @@ export class Election {
    * leaves the loop. Changes lost to a compaction or a restore are skipped; the current value may
    * then repeat.
    */
-  async *observe({ signal }: WaitOptions = {}): AsyncGenerator<KeyValue, void, void> {
+  async *observe(options: WaitOptions = {}): AsyncGenerator<KeyValue, void, void> {
+    WAIT.check(options);
+    const { signal } = options;
     /** The revision of the last leader change, at which the next leader is read. 0 = latest. */
     let revision = 0;
     const { core } = this.#client;

@@ -33,6 +33,8 @@ test("options: an invalid value or a misspelled name → TypeError, and nothing 
     [() => txn(client, { compare: [compare.modRevision("k", ">", undefined)] }), /a number/],
     [() => client.watch("k", { revision: 5 }), /"startRevision"/],
     [() => client.watch("k", { filters: ["put"] }), /"noPut" and "noDelete"/],
+    [() => client.liveMap("k", { abortSignal: AbortSignal.abort() }), /"signal"/],
+    [() => client.election("k").observe({ abortSignal: AbortSignal.abort() }).next(), /"signal"/],
     [() => client.session({ ttl: 5 }), /"ttlSeconds"/],
     [() => client.withLock("k", () => 0, { ttl: 5 }), /"ttlSeconds"/],
     [() => client.election("k").lead("v", () => 0, { signal: new AbortController() }), /Signal/],

@@ -7,6 +7,7 @@ import { isRevisionGone, ResetDetector } from "../cluster-reset.ts";
 import { keyOf } from "../kv-messages.ts";
 import { LIST_PAGE_KEYS } from "../limits.ts";
 import type { Bytes, KeySpan, ResponseHeader } from "../types.ts";
+import { WAIT } from "../option-rules.ts";
 import type { RecipeClient } from "../recipe-client.ts";
 import { scopeOf, watchAfter } from "./context.ts";
 
@@ -56,6 +57,7 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
     prefix: Bytes,
     options: LiveMapOptions,
   ): Promise<LiveMap> {
+    WAIT.check(options);
     const map = new LiveMap(context, prefix, options);
     try {
       map.#scope.signal.throwIfAborted();
