@@ -91,6 +91,12 @@ export class Context {
     return this.flags.durationMs("command-timeout");
   }
 
+  /** The size limit of a request. A `--max-request-bytes` of 0 means 2 MiB. */
+  get requestBytesMax(): number {
+    this.settle();
+    return this.flags.count("max-request-bytes") || 2 * 1024 * 1024;
+  }
+
   /** The command's shared client, opened on first use with `overrides`. `runCtl` closes it. */
   client(overrides: Partial<ClientOptions> = {}): Promise<Client> {
     this.#client ??= this.#open(overrides);

@@ -36,9 +36,6 @@ export const put: Command = {
   },
 };
 
-/** What a `--max-request-bytes` of 0 means. */
-const REQUEST_BYTES_DEFAULT = 2 * 1024 * 1024;
-
 const WHAT_IT_NEEDS = "put command needs 1 argument and input from stdin or 2 arguments";
 
 /** Builds the request, except for the value. Throws CliError with etcdctl's messages. */
@@ -61,9 +58,7 @@ export function valueOfTxnPut(args: readonly string[], request: PutRequest): str
 }
 
 async function valueFromStdin(context: Context): Promise<Buffer> {
-  context.settle();
-  const bytesMax = context.flags.count("max-request-bytes") || REQUEST_BYTES_DEFAULT;
-  const value = await context.io.readStdin(bytesMax);
+  const value = await context.io.readStdin(context.requestBytesMax);
   if (value.length === 0) throw badArgs(WHAT_IT_NEEDS);
   return value;
 }

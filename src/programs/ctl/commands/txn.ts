@@ -34,9 +34,14 @@ export const txn: Command = {
   },
 };
 
+/** The least that a line adds to the request. With escapes, its text is several times longer. */
+const leastBytesOf = (line: string): number => Math.max(4, line.length / 8);
+
 async function readParts(context: Context, isInteractive: boolean): Promise<TxnParts> {
   const lines = context.io.stdinLines()[Symbol.asyncIterator]();
   const explain = (why: string): void => context.err(`${why}\n`);
+  const bytesMax = context.requestBytesMax;
+  let bytes = 0;
   const read = async <T>(
     part: string,
     parse: (line: string) => T,
@@ -53,6 +58,11 @@ async function readParts(context: Context, isInteractive: boolean): Promise<TxnP
       }
       const line = text.trim();
       if (line === "") return found;
+      bytes += leastBytesOf(line);
+      if (bytes > bytesMax) {
+        const limit = `the limit is ${bytesMax} bytes (--max-request-bytes)`;
+        throw new CliError(`the transaction on stdin is too large: ${limit}`, Exit.INVALID_INPUT);
+      }
       found.push(parse(byteString(line)));
     }
   };
