@@ -1,5 +1,5 @@
 /** Parses the flags' string values into typed values, by the rules in the flag table. */
-import { resolve } from "node:path";
+import { normalize, resolve } from "node:path";
 import { mistypedPath } from "#base";
 import type { Settings } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
@@ -84,5 +84,5 @@ function checkPath(name: string, path: string, warnings: string[]): string {
     );
   }
   // Such a path must keep working if the working directory is removed.
-  return path.startsWith("../") ? resolve(path) : path;
+  return `${normalize(path)}/`.startsWith("../") ? resolve(path) : path;
 }

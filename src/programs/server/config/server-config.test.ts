@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { test } from "node:test";
 import { FlagError } from "#cli";
 import type { ServerConfig } from "./config.ts";
@@ -393,4 +394,11 @@ test("config: --zone is any text of up to 255 characters", () => {
   const zoneOf = (zone: string) => resolveConfig(new Map([["zone", zone]])).config.flags.zone;
   assert.equal(zoneOf("z".repeat(255)).length, 255);
   assert.throws(() => zoneOf("z".repeat(256)), /--zone must be at most 255 characters/);
+});
+
+test("config: a path through the parent directory, however written → is made absolute", () => {
+  for (const path of ["../data", "./../data", ".."]) {
+    assert.equal(resolve({ "data-dir": path }).dataDirectory, join(process.cwd(), path));
+  }
+  assert.equal(resolve({ "data-dir": "..data" }).dataDirectory, "..data");
 });
