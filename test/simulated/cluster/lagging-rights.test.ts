@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { errors } from "#errors";
 import type { CallOrigin } from "#grpc";
+import { WatchSource } from "../../../src/api/rpc/failover/watch-source.ts";
 import {
   authRequest,
   loginRequest,
@@ -139,6 +140,8 @@ test("rights: a member that forwards a watch is removed, and does not notice →
   await untilForwarding();
   const watch = watchOn(follower);
   await cluster.until(() => watch.responses === 1, "the watch");
+  // Left to itself, the member would take the watch back.
+  t.mock.method(WatchSource.prototype, "check", () => 0);
   for (const { running } of [leader, other]) running.isRemovedMember = (id) => id === follower.id;
   await cluster.run(200);
   await asRoot(PUT_K);

@@ -5,8 +5,7 @@ const AUTH_SERVICE = "src/cluster/member/features/auth/auth-service.ts";
 const SIGNED_TOKENS = "src/cluster/member/features/auth/signed-tokens.ts";
 const PEER_SERVER = "src/api/rpc/failover/peer-server.ts";
 
-const RIGHTS = { kind: "simulate", members: 3, hasRights: true } as const;
-const OUTAGES: Trial = { ...RIGHTS, faults: [] };
+const OUTAGES: Trial = { kind: "simulate", members: 3, hasRights: true, faults: [] };
 const SCRIPTED = { kind: "test", file: "test/simulated/cluster/lagging-rights.test.ts" } as const;
 
 function mutant(name: string, story: string, trial: Trial, ...patch: [string, string, string]) {
@@ -50,7 +49,7 @@ export const RIGHTS_MUTANTS: readonly Mutant[] = [
   mutant(
     "token-outlives-snapshot",
     "A simple token survives a snapshot that covers a disable and an enable.",
-    { ...RIGHTS, faults: ["fallBehind"] },
+    { kind: "test", file: AUTH_SERVICE.replace(".ts", ".test.ts") },
     AUTH_SERVICE,
     "        hasChanged ||\n",
     "",
