@@ -2,8 +2,12 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { errors } from "#errors";
+import { fakeLogger } from "#fakes";
 import type { CallOrigin } from "#grpc";
+import { ClientLoad } from "#load";
+import { openV2Api } from "#v2http";
 import { WatchSource } from "../../../src/api/rpc/failover/watch-source.ts";
+import { httpRequest } from "../../support/fakes/http-request.ts";
 import {
   authRequest,
   loginRequest,
@@ -89,6 +93,26 @@ for (const [name, change, error] of [
     assert.deepEqual(outcomes, Array(calls.length).fill({ error: error.message }));
   });
 }
+
+test("rights: a follower has not heard that the role root is revoked → the v2 API changes no member", async (t) => {
+  const { cluster, follower, other, asRoot, enable } = await withUsers(t);
+  await enable();
+  await cluster.untilApplied();
+  const { running: member, process } = follower;
+  const host = { member, clock: process, timers: process, logger: fakeLogger() };
+  const load = new ClientLoad({ ...host, slowMs: 300 });
+  const v2 = openV2Api({ ...host, trustsCertificates: true, traffic: () => [], load });
+  const resume = hangDisk(follower);
+  await asRoot(request(METHODS.put, { key: Buffer.from("other") }));
+  await asRoot(authRequest({ type: "userRevokeRole", name: "eve", role: "root" }));
+  const path = `/v2/members/${other.id.toString(16)}`;
+  const removal = v2.handle(
+    httpRequest({ method: "DELETE", target: path, path, ...certified("eve") }),
+  );
+  await cluster.run(10);
+  resume();
+  assert.equal((await cluster.settled(Promise.resolve(removal)))?.status, 401);
+});
 
 test("rights: authentication is enabled while a member is down, and it can then only forward → it serves nothing itself", async (t) => {
   const { cluster, leader, follower, isolate, send, enable } = await withUsers(t);

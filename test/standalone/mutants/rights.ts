@@ -23,6 +23,14 @@ export const RIGHTS_MUTANTS: readonly Mutant[] = [
     "",
   ),
   mutant(
+    "v2-root-by-stale-roles",
+    "A lagging member lets a user who has lost root change members through the v2 API.",
+    SCRIPTED,
+    "src/api/v2http/members.ts",
+    "      (await caughtUp(member)) ??\n",
+    "",
+  ),
+  mutant(
     "grant-beside-the-old",
     "A permission that is lowered stays beside the new one, if another has the same key.",
     OUTAGES,
