@@ -111,7 +111,7 @@ test("restoreSnapshot: power loss leaves either a complete member or a directory
       await assert.rejects(findDataDirectory(disk, "/data"), /was interrupted/);
       continue;
     }
-    if (!(await disk.exists("/data/member"))) continue;
+    if (!(await disk.exists("/data/member"))) await restoreSnapshot(options(disk));
     assert.ok(await walExists(disk, "/data/member/wal"), `step ${step}`);
     const backend = await openDiskBackend(disk, "/data/member/store");
     assert.deepEqual(backend.applied, { index: 3, term: 1 }, `step ${step}`);

@@ -31,7 +31,6 @@ import { pathsOf, entryAt } from "./layout.ts";
 import { isSame } from "./move-aside.ts";
 import { OldCluster } from "./old-cluster.ts";
 import { isVacant, removeAroundMounts } from "./vacancy.ts";
-import { writeWhole } from "./whole-file.ts";
 
 export interface RestoreMember {
   readonly name: string;
@@ -108,7 +107,12 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
   try {
     await disk.makeDirectory(root, 0o700);
     await disk.syncDirectory(parentOf(root));
-    await writeWhole(disk, paths.restoreMark, Buffer.from("see docs/operating/restore.md\n"));
+    // Only its name counts. A temporary file that a crash left would refuse the next restore, and
+    // yet let a member start empty.
+    await closing(disk.open(paths.restoreMark, "create"), (file) =>
+      file.write(Buffer.from("see docs/operating/restore.md\n"), 0),
+    );
+    await disk.syncDirectory(root);
     await prepareDataDirectory(disk, root, walDirectory);
     const old = new OldCluster();
     const { revision, keys } = await restoreStore(
