@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nameSnapshotFile, nameSegmentFile, readName } from "./names.ts";
+import { nameSnapshotFile, nameSegmentFile, readLineageName, readName } from "./names.ts";
 
 const TIME_MS = Date.parse("2026-11-21T15:04:05.123Z");
 
@@ -26,4 +26,9 @@ test("readName: returns undefined for any other file name", () => {
   ]) {
     assert.equal(readName(name), undefined, name);
   }
+});
+
+test("readLineageName: no time in its place → not a lineage file", () => {
+  assert.equal(readLineageName("2001-09-09T01:56:00.000Z_lineage_i7.json")?.index, 7);
+  assert.equal(readLineageName("2001-09-09T01:56Z0041.0:_lineage_i7.json"), undefined);
 });

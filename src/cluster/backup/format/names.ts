@@ -143,9 +143,10 @@ export function nameLineageFile(timeMs: number, index: number, written?: Written
 export function readLineageName(name: string): LineageFileName | undefined {
   const [, time = "", index, form, bytes] =
     /^(.{24})_lineage_i(\d{1,16})(?:_([a-z-]+)_b(\d{1,16}))?\.json$/.exec(name) ?? [];
-  if (index === undefined) return undefined;
+  const timeMs = Date.parse(time);
+  if (index === undefined || Number.isNaN(timeMs)) return undefined;
   const size = form !== undefined && { written: { form, bytes: Number(bytes) } };
-  return { kind: "lineage", timeMs: Date.parse(time), index: Number(index), ...size };
+  return { kind: "lineage", timeMs, index: Number(index), ...size };
 }
 
 export function formatTime(timeMs: number): string {
