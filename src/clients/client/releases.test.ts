@@ -87,7 +87,7 @@ test("lease.revoke: the ID is granted again while the call is in flight → is n
 test("lease.revoke: the program repeats it with success, or renews the lease → the client stops", async () => {
   const { world, state, count, idle } = await open();
   const { lease } = world.client;
-  for (const [next, revocations] of [
+  for (const [act, revocations] of [
     [() => lease.revoke(9n), 2],
     [() => assert.rejects(lease.keepAliveOnce(9n, { timeoutMs: 100 })), 1],
   ] as const) {
@@ -97,7 +97,7 @@ test("lease.revoke: the program repeats it with success, or renews the lease →
     await world.end(
       failed.then(async () => {
         state.fault = undefined;
-        await next();
+        await act();
       }),
     );
     await idle();

@@ -105,7 +105,7 @@ test("Sweeper: another session takes the lock with the same lease → it keeps t
   assert.deepEqual(await keysLater(), ["l/7", "m/7"], "it may be the key of the lease's owner");
 });
 
-test("Sweeper: a resignation is answered after the next campaign → that leadership stays", async (t) => {
+test("Sweeper: a resignation is answered during the next campaign → that leadership stays", async (t) => {
   const { world, client, server, session, keysLater } = await setUp(t);
   const election = client.election("e");
   server.next = "time out";
@@ -113,9 +113,10 @@ test("Sweeper: a resignation is answered after the next campaign → that leader
   server.next = "respond late";
   const resigned = first.resign();
   await world.pass(100);
-  await world.end(election.campaign(session, "w"));
+  const second = election.campaign(session, "w");
+  await world.pass(100);
   server.respondLate();
-  await world.end(resigned);
+  await world.end(Promise.all([resigned, second]));
   assert.deepEqual(await keysLater(), ["e/7"]);
 });
 
