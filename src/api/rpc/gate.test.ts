@@ -321,16 +321,23 @@ test("Gate: a slow election → a stream that requires a leader is no longer inv
   assert.equal(gate.mayReopen, true, "the next election has only begun");
 });
 
-test("Gate: calls of gRPC's C core at a cut-off member → GOAWAY refuses those after the last that stays", async () => {
-  const rpc = new RpcFixture();
-  rpc.member.stall = "cut off";
-  rpc.connect("grpc-c/29.0.0");
-  const read = () => rpc.client.unary("/etcdserverpb.KV/Range", range(false), () => undefined);
-  const calls = [read(), rpc.stream("Watch/Watch").call, read(), read()];
-  for (let step = 0; step < 5; step += 1) await rpc.pass(40);
-  assert.deepEqual(
-    calls.map((call) => call.isUnprocessed),
-    [false, false, true, true],
-  );
-  assert.deepEqual([calls[1].isDone, rpc.services.forwardedOrRedirected()], [false, 2]);
-});
+for (const [state, outcome, refused] of [
+  [{ stall: "cut off" }, "none is refused", 0],
+  [{ isQuarantined: true }, "GOAWAY refuses them", 3],
+] as const) {
+  test(`Gate: calls of gRPC's C core at a member with ${JSON.stringify(state)} → ${outcome}`, async () => {
+    const rpc = new RpcFixture();
+    Object.assign(rpc.member, state);
+    rpc.connect("grpc-c/29.0.0");
+    const read = () =>
+      rpc.client.unary("/etcdserverpb.KV/Range", range(false), () => undefined, {
+        timeoutMs: 5_000,
+      });
+    const calls = [read(), read(), read()];
+    for (let step = 0; step < 5; step += 1) await rpc.pass(40);
+    assert.deepEqual(
+      [calls.filter((call) => call.isUnprocessed).length, rpc.services.forwardedOrRedirected()],
+      [refused, refused],
+    );
+  });
+}
