@@ -100,7 +100,7 @@ async function writeRelease(options: Options, work: string): Promise<void> {
     const tree = join(work, name);
     installTree(npmPackage, tree, arch);
     const sbom = join(outputDirectory, `${name}.cdx.json`);
-    writeFileSync(sbom, sbomOf(tree));
+    writeFileSync(sbom, sbomOf(tree, new Date(1_000 * Number(process.env.SOURCE_DATE_EPOCH))));
     written(sbom);
     finishTree(tree, arch);
     if (formats.includes("deb")) {

@@ -38,7 +38,7 @@ function cpeOf({ name, version }: Component): string | undefined {
 }
 
 /** Lists Node.js, the packages installed in `tree`, and the libraries in the console's bundle. */
-export function sbomOf(tree: string): string {
+export function sbomOf(tree: string, timestamp?: Date): string {
   const flags = ["--sbom-format=cyclonedx", "--sbom-type=application", "--loglevel=error"];
   const text = output("npm", ["sbom", "--package-lock-only", "--include=dev", ...flags]);
   const locked = JSON.parse(text) as Sbom;
@@ -69,6 +69,8 @@ export function sbomOf(tree: string): string {
         .flatMap((it) => (it === RUNTIME_WORKSPACE ? (runtimes ?? []) : it))
         .filter((it) => shipped.has(it)),
     }));
-  const metadata = { ...locked.metadata, component: product };
-  return `${JSON.stringify({ ...locked, metadata, components, dependencies }, null, 2)}\n`;
+  // npm's random serial number, its version and the time would differ between builds of a commit.
+  const metadata = { ...locked.metadata, component: product, timestamp, tools: undefined };
+  const sbom = { ...locked, serialNumber: undefined, metadata, components, dependencies };
+  return `${JSON.stringify(sbom, null, 2)}\n`;
 }
