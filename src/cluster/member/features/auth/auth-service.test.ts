@@ -5,6 +5,7 @@ import { MemoryBackend } from "#fakes/memory-backend";
 import { errors } from "#errors";
 import { systemDigests, systemEntropy } from "#host";
 import { fakeLogger, ManualTime, plainHasher } from "#fakes";
+import type { TokenClaims, TokenSigner } from "#io";
 import type { AuthRequest } from "#wire";
 import type { BlockingMember } from "../../core/common/types.ts";
 import { AuthService } from "./auth-service.ts";
@@ -12,10 +13,18 @@ import { PASSWORD_CHECKS_WAITING_MAX, Passwords } from "./passwords.ts";
 
 const never = (): boolean => false;
 
+const PLAIN_SIGNER: TokenSigner = {
+  keyId: "plain",
+  ttlMs: 60_000,
+  canSign: true,
+  sign: (claims) => Promise.resolve(JSON.stringify(claims)),
+  verify: (token) => Promise.resolve(JSON.parse(token) as TokenClaims),
+};
+
 /** Sets up member 1 of two. Each proposal runs `world.beforeApply` and is then applied at once. */
-function setUp() {
+function setUp(backend = new MemoryBackend(), signer?: TokenSigner) {
   const world = { blockingMembers: [] as BlockingMember[], nowMs: 0, beforeApply: () => {} };
-  const store = new AuthStore(new MemoryBackend());
+  const store = new AuthStore(backend);
   const machine = { auth: store, authorizer: new Authorizer(store, () => []), appliedIndex: 0 };
   const apply = (request: AuthRequest) => {
     machine.appliedIndex += 1;
@@ -26,8 +35,8 @@ function setUp() {
   const logger = fakeLogger();
   const service: AuthService = new AuthService({
     id: 1n,
-    auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 1_000 },
-    state: { current: { machine } },
+    auth: { hasher: plainHasher(), signer, simpleTokenTtlMs: 1_000 },
+    state: { current: { machine, backend } },
     driver: world,
     lifecycle: { isHalted: false },
     proposer: {
@@ -126,6 +135,29 @@ test("AuthService: a snapshot covers a disable and an enable → old tokens end,
   replace(other.service.store as AuthStore);
   service.adopt(token, owner);
   assert.equal(service.callerOf(token, "client"), errors.InvalidAuthToken);
+});
+
+test("AuthService: a restart → a JWT outlives changes to roles, but not a disable or a change that it has not seen", async () => {
+  const roleAdd = { type: "roleAdd", name: "r" } as const;
+  const toggle = [{ type: "disable" }, { type: "enable" }] as const;
+  const cases: [seen: AuthRequest[], unseen: AuthRequest[], isValid: boolean][] = [
+    [[roleAdd], [], true],
+    [[...toggle, roleAdd], [], false],
+    // An older release has run on the store.
+    [[roleAdd], [...toggle], false],
+  ];
+  for (const [seen, unseen, isValid] of cases) {
+    const backend = new MemoryBackend();
+    const before = setUp(backend, PLAIN_SIGNER);
+    await before.enable();
+    const token = await before.service.login("root", "pw", never);
+    for (const request of seen) before.apply(request);
+    for (const request of unseen) applyAuthRequest(new AuthStore(backend), request);
+    const { service } = setUp(backend, PLAIN_SIGNER);
+    await service.prepare(token);
+    const root = { username: "root", authRevision: service.store.revision };
+    assert.deepEqual(service.callerOf(token, "client"), isValid ? root : errors.AuthOldRevision);
+  }
 });
 
 test("AuthService: a role has a permission beside a later, lower one → a warning names it, until it is granted again", async () => {

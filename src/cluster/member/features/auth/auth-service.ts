@@ -25,6 +25,7 @@ import { Passwords } from "./passwords.ts";
 import { RejectionLog } from "./rejection-log.ts";
 import { SignedTokens } from "./signed-tokens.ts";
 import { newTokenPrefix, simpleTokenOf, SimpleTokens, tokenIndexOf } from "./simple-tokens.ts";
+import { type LocalRows, readValidFrom, writeValidFrom } from "./valid-from.ts";
 
 const SWEEP_INTERVAL_MS = 30_000;
 
@@ -93,7 +94,10 @@ export interface AuthServiceOptions {
   readonly auth: AuthSettings;
   readonly lifecycle: { readonly isHalted: boolean };
   readonly state: {
-    readonly current: { readonly machine: Pick<Machine, "appliedIndex" | "auth" | "authorizer"> };
+    readonly current: {
+      readonly machine: Pick<Machine, "appliedIndex" | "auth" | "authorizer">;
+      readonly backend: LocalRows;
+    };
   };
   readonly driver: { readonly nowMs: number };
   readonly proposer: Pick<Proposer, "propose">;
@@ -127,7 +131,7 @@ export class AuthService implements MemberAuth {
     const { auth, clock, digests, entropy } = options;
     this.#passwords = new Passwords(auth.hasher, digests, entropy);
     this.#simple = new SimpleTokens(auth.simpleTokenTtlMs);
-    this.#validFromRevision = this.store.revision;
+    this.#validFromRevision = readValidFrom(options.state.current.backend, this.store.revision);
     this.#signed =
       auth.signer && new SignedTokens(auth.signer, clock, digests, () => this.#validFromRevision);
     this.#tokenLog = new RejectionLog(options.logger, clock);
@@ -372,6 +376,7 @@ export class AuthService implements MemberAuth {
   /** Called on every member for each auth request that succeeded, before the next entry. */
   applied(request: AuthRequest, index: number): void {
     const { driver, logger } = this.#options;
+    this.#saveValidFrom(request.type === "disable");
     switch (request.type) {
       case "authenticate":
         if (this.#signed !== undefined) return;
@@ -382,7 +387,6 @@ export class AuthService implements MemberAuth {
         );
       case "disable":
         logger.info("disabled authentication");
-        this.#validFromRevision = this.store.revision;
         return this.#simple.revoke(() => true);
       case "enable":
         logger.info("enabled authentication");
@@ -413,7 +417,7 @@ export class AuthService implements MemberAuth {
   /** Revokes outdated tokens after a snapshot, which may hold auth changes never applied here. */
   storeReplaced(before: AuthReader): void {
     const hasChanged = this.store.revision !== before.revision;
-    if (hasChanged) this.#validFromRevision = this.store.revision;
+    this.#saveValidFrom(hasChanged);
     this.#simple.revoke(
       (name) =>
         hasChanged ||
@@ -423,6 +427,12 @@ export class AuthService implements MemberAuth {
     this.#warnIfSuspended();
     this.#warnOfUnloweredPermissions();
     this.#notify();
+  }
+
+  #saveValidFrom(endsEarlierTokens: boolean): void {
+    const { revision } = this.store;
+    if (endsEarlierTokens) this.#validFromRevision = revision;
+    writeValidFrom(this.#options.state.current.backend, this.#validFromRevision, revision);
   }
 
   #notify(): void {
