@@ -1,7 +1,7 @@
 /**
  * Encodes a parsed JSON object as a protobuf message, by the proto3 JSON mapping. As in etcd,
  * unknown fields, unknown enum names and nulls are ignored, and a field may be named only once.
- * But nothing is ignored that could be the condition of a write.
+ * But nothing is ignored that could be the condition of a write, or the type of a permission.
  */
 import { ByteWriter } from "#base";
 import { InvalidJson, REPEATED_NAME } from "./json-reader.ts";
@@ -20,6 +20,8 @@ const STANDARD_BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 const URL_BASE64 = /^[\w-]*={0,2}$/;
 
 const COMPARE = "etcdserverpb.Compare";
+/** The messages in which an ignored enum name would change what is written, or who may read. */
+const STRICT_ENUMS = new Set([COMPARE, "authpb.Permission"]);
 const WRITES = new Set(
   ["TxnRequest", "RequestOp", "PutRequest", "DeleteRangeRequest"].map(
     (name) => `etcdserverpb.${name}`,
@@ -94,7 +96,7 @@ function writeField(type: MessageType, field: JsonField, value: unknown): void {
       [name, String(number)].includes(value.toUpperCase()),
     );
     if (known !== undefined) writeField(type, field, known[1]);
-    else if (type.name === COMPARE) throw invalid(field, oneOf(field));
+    else if (STRICT_ENUMS.has(type.name)) throw invalid(field, oneOf(field));
     return;
   }
   writer.uint(field.tag);

@@ -200,3 +200,10 @@ test("gateway: a misspelled condition → refused, while other unknown fields ar
   assert.deepEqual(txn({ compare: [{ ...compare, note: null }], success, ...extras }), wanted);
   assert.deepEqual(txn({ compare: [{ ...compare, target: "mod", result: "2" }], success }), wanted);
 });
+
+test("gateway: a misspelled permission type → refused, instead of granting read", () => {
+  const grant = (permType: string) =>
+    encode("/etcdserverpb.Auth/RoleGrantPermission", JSON.stringify({ perm: { permType } }));
+  assert.throws(() => grant("WRITE_ONLY"), /one of READ, WRITE, READWRITE/);
+  assert.deepEqual(grant("write"), grant("WRITE"));
+});

@@ -30,6 +30,7 @@ import { asRoot, type Declaration, type Service } from "./service.ts";
  * storage key. A longer name fails with `invalid auth management`.
  */
 const NAME_BYTES_MAX = 1_024;
+const PERMISSION_TYPES: ReadonlySet<number> = new Set(Object.values(PermissionType));
 const ROOT_PERMISSIONS = [{ type: PermissionType.READWRITE, key: "", rangeEnd: "\0" }];
 
 /**
@@ -128,6 +129,9 @@ async function change(
 ): Promise<Buffer> {
   const isNew = request.type === "userAdd" || request.type === "roleAdd";
   if (isNew && Buffer.byteLength(request.name) > NAME_BYTES_MAX) throw errors.InvalidAuthMgmt;
+  // A permission of an unknown type allows nothing, and would replace one that does.
+  const type = request.type === "roleGrantPermission" ? request.perm?.permType : undefined;
+  if (type !== undefined && !PERMISSION_TYPES.has(type)) throw errors.InvalidAuthMgmt;
   await context.member.auth.change(await withHashedPassword(context, request), caller, call);
   // Any of the response schemas will do: all auth changes have the same response layout.
   return encodeMessage(AuthEnableResponseSchema, { header: coldHeader(context) });

@@ -237,7 +237,10 @@ const rows = {
   AuthNotEnabled: [Code.FAILED_PRECONDITION, "etcdserver: authentication is not enabled"],
   /** The token is unknown or expired. Authenticate again. */
   InvalidAuthToken: [Code.UNAUTHENTICATED, "etcdserver: invalid auth token"],
-  /** The change would lock `root` out, or the key range is empty. */
+  /**
+   * The change would lock `root` out, a name is too long, or a permission has an empty key range or
+   * an unknown type.
+   */
   InvalidAuthMgmt: [Code.INVALID_ARGUMENT, "etcdserver: invalid auth management"],
   /**
    * The user's password has changed since the token was issued, or users or roles changed during

@@ -51,6 +51,16 @@ test("permission: a write is permitted only by a grant that the member has yet t
   assert.equal(write.status, "OK");
 });
 
+test("permission: a grant of an unknown type → refused, and the role keeps its permission", async () => {
+  const store = await GuardedStore.open();
+  for (const type of [-1, 3]) {
+    const { status } = await store.send(grant("ann", type, "own/", "own0"), store.root);
+    assert.match(status, /invalid auth management/);
+  }
+  const put = request(METHODS.put, { key: Buffer.from("own/a") });
+  assert.equal((await store.send(put, store.ann)).status, "OK");
+});
+
 test("txn: nested as deep as validation allows → applied, also for an anonymous client (TX-02)", async () => {
   const store = await GuardedStore.open();
   const deepest = { path: TXN, bytes: nestedTxn(128) };
