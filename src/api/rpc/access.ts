@@ -57,11 +57,11 @@ export class AccessControl {
   /**
    * Returns the caller to record in a change's log entry. Unlike `callerOf`, it uses a
    * certificate's user even while authentication is off, because authentication may be on by the
-   * time the entry is applied.
+   * time the entry is applied. A token takes precedence, so a call that has one stays anonymous.
    */
   writerOf(call: ServerCall): Caller {
     const { store } = this.#auth;
-    if (store.isEnabled) return this.callerOf(call);
+    if (store.isEnabled || tokenOf(call) !== undefined) return this.callerOf(call);
     const caller = this.#certifiedCallerOf(call);
     return store.user(caller.username) === undefined ? ANONYMOUS : caller;
   }

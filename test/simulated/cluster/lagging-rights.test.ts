@@ -114,6 +114,22 @@ test("rights: a follower has not heard that the role root is revoked → the v2 
   assert.equal((await cluster.settled(Promise.resolve(removal)))?.status, 401);
 });
 
+test("rights: a follower has not heard that authentication is on → a write with a token does not run as its certificate's user", async (t) => {
+  const { cluster, follower, send, asRoot, enable } = await withUsers(t);
+  await asRoot(authRequest({ type: "userRevokeRole", name: "eve", role: "root" }));
+  await cluster.untilApplied();
+  const resume = hangDisk(follower);
+  await asRoot(PUT_K);
+  await enable();
+  const token = tokenIn({ status: "OK", bytes: await asRoot(loginRequest("eve", "pw")) });
+  const metadata = [{ name: "token", value: token }];
+  assert.equal(follower.running.auth.store.isEnabled, false);
+  const write = send(follower, PUT_K, { ...certified("root"), metadata });
+  await cluster.run(10);
+  resume();
+  assert.deepEqual(await cluster.settled(write), { error: errors.UserEmpty.message });
+});
+
 test("rights: authentication is enabled while a member is down, and it can then only forward → it serves nothing itself", async (t) => {
   const { cluster, leader, follower, isolate, send, enable } = await withUsers(t);
   await cluster.untilApplied();
