@@ -93,6 +93,20 @@ test("ClientWatchHub: a progress notification advances nextRevision, and is deli
   world.client.close();
 });
 
+test("ClientWatchHub: progress below a watch's start revision → it still resumes from its start", async () => {
+  const world = new World(1);
+  const { batches } = read(world.client.watch("k", { startRevision: 50, progressNotify: true }));
+  const first = await streamOf(world, 1);
+  first.created(1, 20);
+  for (const watchId of [1, -1]) first.send({ watchId, header: { ...HEADER, revision: 30 } });
+  await world.untilTrue(() => batches.length === 2);
+  world.server(0).kill();
+  world.server(0).isDown = false;
+  const second = await streamOf(world, 2);
+  assert.equal(second.creates[0]?.startRevision, 50);
+  world.client.close();
+});
+
 test("ClientWatchHub: no event is lost if a progress response overtakes pending events", async () => {
   // Regression: etcd 3.4.23 responds to a progress request at once. The watch advanced to that
   // revision, dropped the pending events as duplicates, and would have resumed after them.
