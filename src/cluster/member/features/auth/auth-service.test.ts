@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { mock, test } from "node:test";
-import { ANONYMOUS, applyAuthRequest, Authorizer, AuthStore } from "#auth";
+import { ANONYMOUS, applyAuthRequest, Authorizer, AuthStore, bcryptHasher } from "#auth";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { errors } from "#errors";
 import { systemDigests, systemEntropy } from "#host";
@@ -202,4 +202,13 @@ test("Passwords: a flood of guesses is checked one at a time from a bounded queu
   gate.resolve(false);
   assert.deepEqual((await Promise.all(guesses)).slice(0, 3), [false, false, "Timeout"]);
   assert.equal(checks, 2);
+});
+
+test("Passwords: an older etcd stored a password of more than 72 bytes → it works, but cannot be set again", async () => {
+  const passwords = new Passwords(bcryptHasher(4, 1), systemDigests, systemEntropy);
+  const long = "0123456789".repeat(8);
+  const stored = await passwords.hash(long.slice(0, 72));
+  assert.equal(await passwords.matches(long, stored, never), true);
+  assert.equal(await passwords.matches(`${long.slice(0, 71)}x`, stored, never), false);
+  await assert.rejects(passwords.hash(long), errors.PasswordTooLong);
 });
