@@ -6,6 +6,7 @@ import { fakeLogger } from "#fakes";
 import type { CallOrigin } from "#grpc";
 import { ClientLoad } from "#load";
 import { openV2Api } from "#v2http";
+import { FIELD_BYTES_MAX } from "../../../src/api/rpc/failover/forwarder.ts";
 import { WatchSource } from "../../../src/api/rpc/failover/watch-source.ts";
 import { httpRequest } from "../../support/fakes/http-request.ts";
 import {
@@ -173,6 +174,17 @@ test("rights: only the serving member knows that a certificate is revoked → fo
   assert.match(JSON.stringify(outcome), /refuses the client certificate/);
   await cluster.until(() => watch.end !== "", "the end of the watch", 1_000);
   assert.match(watch.end, /refuses the client certificate/);
+});
+
+test("rights: a call has long certificates and the longest metadata → it is still forwarded", async (t) => {
+  const { cluster, follower, send, untilForwarding } = await withUsers(t);
+  await untilForwarding();
+  const names = ["token", "authorization", "grpcgateway-accept"];
+  const metadata = names.map((name) => ({ name, value: "x".repeat(FIELD_BYTES_MAX) }));
+  // In the simulator, the host stands for the certificates.
+  const peer = { ...certified("eve").peer, address: `${"e".repeat(8_000)}:1` };
+  const outcome = await cluster.settled(send(follower, PUT_K, { peer, metadata }));
+  assert.ok("response" in outcome, JSON.stringify(outcome));
 });
 
 test("rights: a member that forwards a watch is removed, and does not notice → it gets no more events", async (t) => {

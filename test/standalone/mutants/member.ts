@@ -113,8 +113,8 @@ export const MEMBER: readonly Mutant[] = [
     patches: [
       {
         file: "src/api/rpc/failover/forwarder.ts",
-        search: '["token", "authorization",',
-        replace: '["authorization",',
+        search: '["token", "authorization"]',
+        replace: '["authorization"]',
       },
     ],
     trial: { kind: "test", file: "test/simulated/cluster/forwarding.test.ts", name: "real caller" },

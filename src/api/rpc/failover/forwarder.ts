@@ -24,7 +24,9 @@ import { ResponseRelay } from "./response-relay.ts";
 import { SeenRevisions } from "./seen-revisions.ts";
 
 /** The client's metadata that the serving member needs. */
-const PASSED_FIELDS = ["token", "authorization", "grpcgateway-accept"];
+const PASSED_FIELDS = ["token", "authorization"];
+/** Marks a call of the JSON gateway. Its value is not used, so it is not passed on. */
+const GATEWAY_FIELD = "grpcgateway-accept";
 /**
  * The size limit of a forwarded metadata value, so that a client cannot exceed the link's header
  * limit. Every valid token fits.
@@ -62,6 +64,7 @@ export class Forwarder {
     const metadata = [ORIGIN_FIELD, origin];
     const chain = this.#options.certificates?.chainOf(call.peer) ?? "";
     if (chain !== "") metadata.push(CHAIN_FIELD, chain);
+    if (call.metadata(GATEWAY_FIELD) !== undefined) metadata.push(GATEWAY_FIELD, "*/*");
     for (const name of PASSED_FIELDS) {
       const value = call.metadata(name)?.slice(0, FIELD_BYTES_MAX);
       // HTTP/2 forbids these characters in a field, but the JSON gateway's tokens can hold them.
