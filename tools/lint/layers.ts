@@ -29,7 +29,7 @@ export interface Module {
 
 const STATE_MACHINES = ["raft", "http2", "grpc"];
 const DATA_MODEL = ["wal", "s3", ...STATE_MACHINES];
-const API = ["raft", "storage", "peer", "backup", "fleet"];
+const API = ["raft", "storage", "peer", "backup", "fleet", "supervisor"];
 const PROCESS = { usesNode: true, touchesWorld: true };
 
 export const MODULES: Readonly<Record<string, Module>> = {
@@ -85,7 +85,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
   // The backup module compresses, encrypts and verifies backups on threads of its own.
   backup: { uses: ["integrity"], never: STATE_MACHINES, usesNode: true },
   recovery: { never: ["io", "storage"] },
-  fleet: { uses: ["member", "peer", "recovery"], never: ["storage"] },
+  supervisor: { uses: ["member", "peer", "recovery"], never: ["storage"] },
+  fleet: { uses: ["member", "peer", "recovery", "supervisor"], never: ["storage"] },
 
   audit: { never: API },
   rpc: { uses: ["audit"], never: API },
@@ -123,7 +124,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   },
   // `utl rehearse` reads etcd's flags with the code of the server, which it loads only then.
   utl: { uses: ["server"], never: ["member", "peer", "api"], ...PROCESS },
-  disaster: { never: ["member", "peer", "api"], ...PROCESS },
+  disaster: { never: ["member", "api"], ...PROCESS },
   dev: { uses: ["console"], only: ["base", "wire", "io", "host", "fleet", "clients"], ...PROCESS },
   // The console's browser/ has its own tsconfig.json, and imports only api.ts and humanBytes.
   console: { only: ["base", "schema", "health", "clients"], ...PROCESS },
@@ -188,10 +189,12 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/programs/server/agent/start-agent.ts": "the suites under test/process/fleet/ start it",
   "src/cluster/recovery/start/clones.ts": "the tests in src/programs/server/startup/ run it",
   "src/cluster/recovery/start/rejoin-choice.ts": "test/simulated/explore/timelines/ runs it",
+  "src/cluster/supervisor/directory.ts": "src/programs/server/recovery/plain-host.test.ts runs it",
+  "src/cluster/supervisor/facts-api.ts": "src/programs/server/recovery/plain-host.test.ts runs it",
+  "src/cluster/supervisor/plain-host.ts": "test/simulated/fleet/sim-mistakes.ts runs it",
+  "src/cluster/supervisor/restarts.ts": "test/simulated/fleet/sim-mistakes.ts runs it",
   "src/programs/server/recovery/disaster-work.ts": "test/process/recovery/ runs it",
   "src/programs/server/recovery/member-host.ts": "test/process/recovery/ runs it",
-  "src/programs/server/recovery/monitor.ts": "test/process/recovery/ runs it",
-  "src/programs/server/recovery/peer-facts.ts": "test/process/recovery/ runs it",
   "src/programs/server/recovery/serve-disaster.ts": "test/process/recovery/ runs it",
   "src/programs/server/agent/process-host.ts": "the suites under test/process/fleet/ start it",
   "src/programs/server/agent/fleet-service.ts":

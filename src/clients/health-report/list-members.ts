@@ -9,7 +9,7 @@ import {
   type MemberListResponse,
   type StatusResponse,
 } from "#client";
-import { findingText } from "#runbook";
+import { findingText, relationsOf } from "#runbook";
 import { type Listed, parseSelfReport, type ClusterReportPage } from "#verdict";
 import { fetchDetails, fetchClusterReport } from "./fetch-pages.ts";
 
@@ -148,7 +148,8 @@ export async function waitingMembers(
       return [`${url} is a standby and serves no clients${why}; ${next}`];
     }
     const report = await fetchDetails(reader.get, url).then(parseSelfReport, () => undefined);
-    const faults = report?.faults.map(findingText) ?? [];
+    const splits = report?.findings.filter((finding) => relationsOf(finding).isSplit) ?? [];
+    const faults = [...(report?.faults ?? []), ...splits].map(findingText);
     if (faults.length > 0) return faults;
     // A member gives its reason in capitals, as etcd does. A lowercase reason comes from `holdfast
     // agent`, and already includes advice.

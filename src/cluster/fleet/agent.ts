@@ -6,29 +6,30 @@ import type { AgentState } from "#assessment";
 import { assert, errorText, toError } from "#base";
 import { errors } from "#errors";
 import type { KnownStandby } from "#exchange";
-import { type Timer, waitAtMost } from "#io";
+import type { Timer } from "#io";
 import { type StoredWrites, type Permit, permitWithoutData } from "#lineage";
 import {
   areInStep,
   type Choice,
   choiceOf,
   type ClusterRef,
+  type DataStep,
   type DisasterPlan,
-  Fence,
+  hasAddress,
+  hasAgent,
+  type HostFacts,
+  type Hosts,
+  isLeader,
   lineageFields,
+  memberUrlsOf,
   parseId,
   stateOf,
   type StoredMember,
-  verdictOn,
+  withoutForks,
 } from "#recovery";
 import type { Finding } from "#runbook";
-import {
-  decideHost,
-  holdersAfter,
-  type HostDecision,
-  type HostStep,
-  nextStep,
-} from "./host/decide.ts";
+import { PeerDirectory, type SupervisedHost, Supervisor } from "#supervisor";
+import { decideHost, holdersAfter, type HostDecision } from "./host/decide.ts";
 import { HostMemory } from "./host/memory.ts";
 import { Neighbors } from "./host/neighbors.ts";
 import { HostStorage } from "./host/storage.ts";
@@ -56,7 +57,7 @@ const REPORT_TIMEOUTS = 3;
  */
 const ASIDE_REPORTED_MAX = 8;
 /** After these steps, the agent decides its next step at once instead of at the next tick. */
-const PARTIAL_STEPS: readonly HostStep["kind"][] = [
+const PARTIAL_STEPS: readonly DataStep["kind"][] = [
   "inspect",
   "leave",
   "set-replaced",
@@ -67,15 +68,17 @@ interface Running {
   readonly hosted: HostedMember;
   readonly local: LocalMember;
   readonly manager: Manager;
-  readonly fence: Fence;
   end?: "removed" | "replaced";
 }
 
 export class Agent {
+  /** The hosts without an agent. It also tells them about this host. */
+  readonly directory: PeerDirectory;
   readonly #options: AgentOptions;
   readonly #boot: string;
   readonly #storage: HostStorage;
   readonly #neighbors: Neighbors;
+  readonly #supervisor: Supervisor;
   readonly #memory: HostMemory;
   readonly #observer: Observer;
   readonly #warnings: HostWarnings;
@@ -121,6 +124,21 @@ export class Agent {
     this.#memory = new HostMemory(options, this.#storage, this.#neighbors);
     const askedMs = (host: HostReport): number | undefined => this.#neighbors.askedMs(host);
     this.#observer = new Observer({ ...settings, clock, askedMs });
+    this.directory = new PeerDirectory({
+      run: this.#boot,
+      transport: options.facts,
+      mayAsk: (url) => this.#neighbors.mayAsk(url) && this.mayContact(url) && !this.#isAgentAt(url),
+      clock,
+      logger,
+    });
+    this.directory.local = {
+      report: () => this.report(),
+      isStranger: ({ incarnation }) => incarnation !== this.#cluster()?.incarnation,
+      // The agent polls at every tick anyway.
+      wake: undefined,
+    };
+    const { electionTimeoutMs } = settings;
+    this.#supervisor = new Supervisor(this.#supervised(), { ...options, electionTimeoutMs });
   }
 
   /** Resolves when the host has taken its first decision. Rejects if its data cannot be used. */
@@ -159,6 +177,7 @@ export class Agent {
     const { hostId: id, name, zone, version, peerUrls, bootstrapExpect } = this.#options.settings;
     const others = this.#neighbors.reports();
     const local = this.#running?.local;
+    const all = [...others, ...this.#plainHosts()];
     const cluster = this.#cluster();
     const isUndecided = !this.#hasData && cluster === undefined;
     const listings = cluster === undefined ? this.#options.listings() : [];
@@ -176,7 +195,7 @@ export class Agent {
       stored: local === undefined ? this.#stored : undefined,
       ...(this.#isOpening && { isOpening: true }),
       ...(this.#orphanedWal !== undefined && { orphanedWal: this.#orphanedWal }),
-      member: local?.report(others),
+      member: local?.report(all, this.#supervisor.isIncumbent),
       ...((this.#hasData || this.#orphanedWal !== undefined) &&
         lineageFields(withLineage ? (local?.storedWrites ?? this.#storedWrites) : undefined)),
       ...(this.#memory.state.replacedBy && { replacedBy: this.#memory.state.replacedBy }),
@@ -207,22 +226,21 @@ export class Agent {
     return this.#neighbors.reports().map(({ name }) => name);
   }
 
-  /** The reports of all hosts that respond, this one first. */
+  /** The reports of all agents that respond, this one first. */
   hosts(): ObserverInput["hosts"] {
     return [this.report(), ...this.#neighbors.reports()];
   }
 
-  /** Like `hosts`, but first fetches the information needed to compare the hosts' data. */
-  async freshHosts(): Promise<ObserverInput["hosts"]> {
-    const { timers, settings } = this.#options;
+  /** The facts of all hosts, with what is needed to compare their data. */
+  async freshHosts(): Promise<Hosts> {
     const [self, ...others] = this.hosts();
     if (others.some((other) => other.omitsLineage === true && !areInStep(self, other)))
       await this.#poll();
-    // Apply all committed entries first. Otherwise the cluster's latest backup could have writes
-    // that this follower lacks, and would appear to belong to another timeline.
-    const caughtUp = self.member?.leader && this.#running?.local.barrier();
-    await waitAtMost(timers, settings.electionTimeoutMs, Promise.allSettled([caughtUp]));
-    return this.hosts();
+    return this.#supervisor.settledHosts();
+  }
+
+  errorAt(url: string): string | undefined {
+    return this.#neighbors.errorAt(url);
   }
 
   overview(): Overview {
@@ -231,7 +249,7 @@ export class Agent {
   }
 
   findings(): Finding[] {
-    return this.overview().findings(this.#warnings.texts);
+    return [...this.#supervisor.findings(), ...this.overview().findings(this.#warnings.texts)];
   }
 
   standbys(): KnownStandby[] {
@@ -274,11 +292,15 @@ export class Agent {
    */
   async keep(plan: DisasterPlan): Promise<void> {
     const overview = this.overview();
-    const choice = choiceOf(overview.hosts[0], plan);
+    const [self] = overview.hosts;
+    const choice = choiceOf(self, plan);
     const url = overview.leaderUrl();
+    const plain = this.#plainHosts().find((one) => isLeader(one) && areInStep(self, one));
+    if (plain !== undefined)
+      throw new FleetRefusal(`the leader, ${plain.name}, has no agent; run this command there`);
     await (url === undefined ? this.choose(choice) : this.#options.transport.choose(url, choice));
     await this.#running?.local.barrier();
-    this.#updateFence();
+    this.#supervisor.review();
   }
 
   /** Commits an operator's choice of timeline. Rejects unless this host is the leader. */
@@ -320,30 +342,63 @@ export class Agent {
 
   async #poll(): Promise<void> {
     const self = this.report(undefined, false);
-    const members = self.member?.members ?? [];
-    const urls = members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
+    // The member of a replaced host is stopped, but its peers show whether that was undone.
+    const urls = self.replacedBy ? (self.stored?.memberUrls ?? []) : memberUrlsOf(self);
+    const pollPlain = (): Promise<void> =>
+      this.directory.poll(self, { listed: this.#neighbors.servers(), former: [], isUrgent: true });
+    const plain = pollPlain();
+    const asked = this.#neighbors.servers();
     await this.#neighbors.poll(
       [...this.#memory.listed(), ...urls.filter((url) => this.mayContact(url))],
       (other) => stateOf(self).name !== "empty" && !areInStep(self, other),
     );
+    await (this.#neighbors.servers().every((url) => asked.includes(url)) ? plain : pollPlain());
+  }
+
+  #isAgentAt(url: string): boolean {
+    return this.#neighbors.reports().some(({ peerUrls }) => hasAddress(peerUrls, url));
+  }
+
+  #plainHosts(): HostFacts[] {
+    return this.directory.others().filter((host) => !hasAgent(host));
+  }
+
+  /** How the supervisor sees this host, and acts on it. */
+  #supervised(): SupervisedHost {
+    const { host, clock, logger } = this.#options;
+    return {
+      hosts: () => [...this.hosts(), ...this.#plainHosts()],
+      isInRepair: () => this.#running?.local.isInRepair === true,
+      inspect: async () => void (this.#storedWrites = await host.readStoredWrites()),
+      stop: async (isRemoved) => {
+        await this.#stopMember();
+        this.#isRemoved ||= isRemoved;
+      },
+      setReplaced: async (replacedBy) => {
+        await this.#stopMember();
+        await this.#memory.save({ replacedBy });
+      },
+      leave: async ({ reason, permit }) => {
+        if (reason !== "wal") return this.#leave(reason, permit);
+        await this.#storage.setWalAside(clock.wallMs(), permit);
+        logger.warn("moved aside a WAL whose data directory was lost", {
+          directory: this.#orphanedWal,
+        });
+        return this.#readDirectory();
+      },
+      fail: (error) => this.#fail(error),
+    };
   }
 
   #tick(): void {
     void this.#poll();
-    this.#updateFence();
+    if (this.#running !== undefined) this.#supervisor.review();
     const { hosts, input } = this.overview();
     this.#observer.tick(input);
     this.#warnings.update(hosts, this.#options.clock.monotonicMs());
     this.#running?.local.followAddresses(input.hosts.slice(1));
     this.#running?.manager.tick();
     if (this.#task === undefined) void this.#exclusively(() => this.#act()).catch(this.#fail);
-  }
-
-  #updateFence(): void {
-    if (this.#running === undefined) return;
-    const { local, fence } = this.#running;
-    const hosts = this.hosts();
-    local.fence(fence.update(verdictOn(hosts), hosts, this.#options.clock.monotonicMs()));
   }
 
   readonly #fail = (error: unknown): void => {
@@ -363,7 +418,7 @@ export class Agent {
 
   async #act(): Promise<void> {
     if (this.#isClosed) return;
-    if (this.#running?.end === "removed") await this.#execute({ kind: "stop-removed" });
+    if (this.#running?.end === "removed") await this.#supervisor.carryOut({ kind: "stop-removed" });
     if (this.#running?.end === "replaced") await this.#stopMember();
     // Read the data directory again if an operator has moved the orphaned WAL aside.
     if (this.#orphanedWal !== undefined && (await this.#storage.findWal()) === undefined)
@@ -375,30 +430,33 @@ export class Agent {
     // may have just started to list the original. So poll again before deciding.
     if (original === undefined && this.#memory.originalAt !== undefined) await this.#poll();
     await this.#memory.apply({ kind: "searched", original });
-    let step: HostStep;
+    let step: DataStep;
     do {
-      step = this.#nextStep();
-      this.#setNote(step.kind === "wait" ? step.reason : undefined);
-      await this.#execute(step);
+      step = this.#supervisor.review();
+      const decision = this.#decide(step);
+      const next = decision ?? step;
+      this.#setNote(next.kind === "wait" ? next.reason : undefined);
+      await this.#supervisor.carryOut(step);
+      if (decision !== undefined) await this.#execute(decision);
     } while (PARTIAL_STEPS.includes(step.kind) && !this.#isClosed);
     if (this.#running === undefined) await this.#options.host.standBy();
   }
 
-  #nextStep(): HostStep {
+  /** What the agent does next. Undefined unless the supervisor lets the host use its data. */
+  #decide(step: DataStep): HostDecision | undefined {
     const [self, ...others] = this.hosts();
     this.#holders = holdersAfter(this.#holders, [self, ...others]);
+    if (step.kind !== "run") return undefined;
     const { pledge: bootstrapVote, memberUrls } = this.#memory.state;
-    const propose = (side: readonly HostReport[]): HostDecision =>
-      decideHost(self, side, bootstrapVote, memberUrls, this.#holders);
-    return nextStep(self, others, propose, this.#running?.local.isInRepair);
+    const side = withoutForks(self, others);
+    return decideHost(self, side, bootstrapVote, memberUrls, this.#holders, this.#plainHosts());
   }
 
-  async #execute(decision: HostStep): Promise<void> {
+  async #execute(decision: HostDecision): Promise<void> {
     const { host, logger } = this.#options;
     switch (decision.kind) {
       case "none":
       case "wait":
-      case "fence":
         return;
       case "resume":
       case "bootstrap":
@@ -408,26 +466,6 @@ export class Agent {
         // Check again for a WAL that was mounted late, which the new member would wrongly resume.
         if ((await this.#storage.findWal()) !== undefined) return this.#readDirectory();
         return this.#startMember(joinMode(decision));
-      case "suspend":
-        logger.warn("stopping the member", { reason: decision.reason });
-        return this.#stopMember();
-      case "stop-removed":
-        await this.#stopMember();
-        this.#isRemoved = true;
-        return;
-      case "set-replaced":
-        await this.#stopMember();
-        return this.#memory.save({ replacedBy: decision.by });
-      case "inspect":
-        this.#storedWrites = await host.readStoredWrites();
-        return;
-      case "leave":
-        if (decision.reason !== "wal") return this.#leave(decision.reason, decision.permit);
-        await this.#storage.setWalAside(this.#options.clock.wallMs(), decision.permit);
-        logger.warn("moved aside a WAL whose data directory was lost", {
-          directory: this.#orphanedWal,
-        });
-        return this.#readDirectory();
       case "bootstrap-vote":
         assert(
           !this.#hasData && this.#cluster() === undefined,
@@ -497,10 +535,9 @@ export class Agent {
       hosted,
       local,
       manager,
-      fence: new Fence(settings.electionTimeoutMs),
     };
     this.#running = running;
-    this.#updateFence();
+    this.#supervisor.attach(hosted.member);
     void hosted.ended.then((end) => {
       if (this.#running !== running) return;
       if (end instanceof Error) return this.#fail(end);
@@ -515,6 +552,7 @@ export class Agent {
     const running = this.#running;
     this.#running = undefined;
     if (running === undefined) return;
+    this.#supervisor.detach();
     await running.hosted.close();
     this.#storedWrites = running.hosted.member.fleet.writes.all();
     this.#stored = await this.#storage.storedMember();

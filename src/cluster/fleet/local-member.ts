@@ -68,11 +68,6 @@ export class LocalMember {
     return isQuarantined && (!fleet.isFenced() || fleet.hasLostData());
   }
 
-  /** Makes the member refuse clients for `reason`. Undefined lets it serve again. */
-  fence(reason: string | undefined): void {
-    this.#member.fleet.fence(reason);
-  }
-
   /** The IDs of the members that are recovering from a disk rollback. */
   get repairing(): string[] {
     const alarms = this.#member.alarms().filter(({ alarm }) => alarm === AlarmType.TIME_TRAVEL);
@@ -103,12 +98,12 @@ export class LocalMember {
     return this.#member.fleet.matchIndex(parseId(id));
   }
 
-  report(others: readonly HostFacts[]): MemberReport {
+  report(others: readonly HostFacts[], isIncumbent: boolean): MemberReport {
     const { incarnation, clusterVersion, fleet } = this.#member;
     const record =
       incarnation === undefined ? undefined : this.#record(fleet.record(), incarnation);
     return {
-      ...memberFacts(this.#member, { isPublished: this.#isPublished, record, others }),
+      ...memberFacts(this.#member, { isPublished: this.#isPublished, isIncumbent, record, others }),
       clusterVersion,
       keptMinorVersion: fleet.keptMinorVersion,
       ...fleet.fitness(),
@@ -156,7 +151,7 @@ export class LocalMember {
   /** Commits an operator's choice of this cluster's timeline over another. */
   async choose({ waived, replaces }: Choice, wallMs: number): Promise<void> {
     await this.barrier();
-    const { record } = this.report([]);
+    const { record } = this.report([], false);
     if (record === undefined) throw errors.NotLeader;
     const text = "an operator kept this timeline, and discarded another";
     const event = { at: new Date(wallMs).toISOString(), text };

@@ -99,7 +99,7 @@ test("Observer: a voter answers heartbeats while its disk hangs → it is replac
 
 test("Observer: most disks hang at once → that time counts against no voter", () => {
   assert.deepEqual(plansAfter(["", 1], ["bc", 90], ["c", 1]).slice(1), [
-    "no quorum: 2 of 3 voters are down (the disk of b, c hangs)",
+    "no quorum: 2 of 3 voters are down or cut off (the disk of b, c hangs)",
     "c has a disk that hangs, and will be considered dead in 59s",
   ]);
 });

@@ -1,7 +1,7 @@
 /** A read-only view of the fleet's status and health, computed from one set of host reports. */
 import type { AgentState } from "#assessment";
 import type { KnownStandby } from "#exchange";
-import { forkFindings, isLeader, isSameCluster, leaderAmong, withoutForks } from "#recovery";
+import { isLeader, isSameCluster, leaderAmong, withoutForks } from "#recovery";
 import type { Finding } from "#runbook";
 import { fleetFindings } from "./findings.ts";
 import { agentStateOf, knownStandbys } from "./health-state.ts";
@@ -36,16 +36,12 @@ export class Overview {
     return statusOf(view, next, this.hosts, lagOf);
   }
 
-  /**
-   * The fleet's findings for `holdfast health`. Every host reports forks, but only the leader
-   * reports the other findings.
-   */
+  /** The fleet's findings for `holdfast health`, which only the leader reports. */
   findings(conflicts: readonly string[]): Finding[] {
     const { hosts } = this;
-    const forks = forkFindings(hosts);
-    if (this.input.local?.leaderTerm === undefined) return forks;
+    if (this.input.local?.leaderTerm === undefined) return [];
     const status = this.status();
-    return [...forks, ...fleetFindings(status, hosts, conflicts), ...zoneFindings(status, hosts)];
+    return [...fleetFindings(status, hosts, conflicts), ...zoneFindings(status, hosts)];
   }
 
   standbys(): KnownStandby[] {

@@ -9,6 +9,7 @@ import {
 } from "#io";
 import { CHOICE } from "#recovery";
 import { parseAs } from "#schema";
+import { factsRoutes } from "#supervisor";
 import type { Agent } from "./agent.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
 import { type AgentSettings, type FleetTransport, NotAnAgent } from "./ports.ts";
@@ -31,8 +32,9 @@ const BODY_BYTES_MAX = 512 * 1024;
 const COMMAND_TIMEOUT_MS = 5_000;
 const REFUSED = 422;
 
-/** Handles requests for paths below /fleet/, and passes all other requests to `next`. */
-export function peerRoutes(agent: Agent, next: HttpStreamHandler): HttpStreamHandler {
+/** Handles requests for the host's facts and below /fleet/, and passes all others to `others`. */
+export function peerRoutes(agent: Agent, others: HttpStreamHandler): HttpStreamHandler {
+  const next = factsRoutes(agent.directory, others);
   return async (request, response) => {
     if (!request.path.startsWith("/fleet/")) return next(request, response);
     const [status, body] = await answer(agent, request);

@@ -6,6 +6,7 @@ import type { Clock, Disk, Entropy, Logger, Timers } from "#io";
 import type { StoredWrites } from "#lineage";
 import type { RaftMember } from "#member";
 import type { Choice, StartMode } from "#recovery";
+import type { FactsTransport } from "#supervisor";
 import type { FleetCommand } from "./plan/commands.ts";
 import type { HostReport } from "./report.ts";
 import type { FleetStatus } from "./status.ts";
@@ -73,6 +74,7 @@ export type ManagedMember = Pick<
   | "negotiation"
   | "replica"
   | "readIndex"
+  | "onLeaderChange"
   | "fleet"
 >;
 
@@ -148,6 +150,8 @@ export interface AgentOptions {
   readonly settings: AgentSettings;
   readonly host: MemberHost;
   readonly transport: FleetTransport;
+  /** Reaches the hosts without an agent. */
+  readonly facts: FactsTransport;
   /** What --join resolves to at present. */
   readonly listings: () => readonly JoinTarget[];
   readonly disk: Disk;

@@ -2,7 +2,7 @@
  * The fleet record: what the operator asked for and what the leader has decided. It is replicated
  * through the Raft log as a whole, so the next leader continues where the last one stopped.
  */
-import { type ClusterRef, SUCCESSION_FIELDS } from "#recovery";
+import { type ClusterRef, isSameCluster, SUCCESSION_FIELDS } from "#recovery";
 import { array, count, hexId, type Infer, object, oneOf, parseAs, string } from "#schema";
 
 const EVENTS_MAX = 20;
@@ -202,7 +202,7 @@ export function voterZonesAfter(
  */
 export function settled(chain: readonly ClusterRef[], isCopy: boolean): Partial<FleetRecord> {
   const origin = isCopy
-    ? { predecessors: [], copiedFrom: chain.at(-1), formerUrls: undefined }
+    ? { predecessors: [], copiedFrom: chain.at(-1), formerUrls: undefined, chosenOver: undefined }
     : { predecessors: [...chain] };
   return { ...origin, unsettled: undefined };
 }
@@ -237,12 +237,18 @@ export function recordAfterDisaster(
 }
 
 /**
- * Records that this cluster replaces `clusters`. Their hosts join this cluster once they see the
- * record.
+ * Records that an operator chose this cluster over `clusters`. Their hosts join this cluster once
+ * they see the record.
  */
 export function replacing(record: FleetRecord, clusters: readonly ClusterRef[]): FleetRecord {
+  if (clusters.length === 0) return record;
+  const added = (list: readonly ClusterRef[] = []): ClusterRef[] => {
+    const isNew = (one: ClusterRef): boolean => !list.some((other) => isSameCluster(one, other));
+    return [...list, ...clusters.filter(isNew)].slice(-PREDECESSORS_MAX);
+  };
   return {
     ...record,
-    predecessors: [...record.predecessors, ...clusters].slice(-PREDECESSORS_MAX),
+    predecessors: added(record.predecessors),
+    chosenOver: added(record.chosenOver),
   };
 }

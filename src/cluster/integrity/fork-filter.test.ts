@@ -13,6 +13,8 @@ function member(id: bigint, writes: string, { isRolledBack = false, ...timeline 
     own: () => ({ lineage: lineageOf(writes), hasLeader: false, ...timeline }),
     showsRollback: () => isRolledBack,
     send: (message) => void sent.push(message),
+    nowMs: () => 0,
+    electionTimeoutMs: 1_000,
     onFork: (peer) => void forks.push(peer),
   });
   /** Whether the other member's Raft gets the message. */

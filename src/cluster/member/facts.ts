@@ -30,6 +30,7 @@ interface Following extends Pick<Running, "isLearner" | "leader"> {
 
 interface Known {
   readonly isPublished: boolean;
+  readonly isIncumbent: boolean;
   readonly record: MemberFacts["record"];
   readonly others: readonly HostFacts[];
 }
@@ -53,7 +54,8 @@ export function storedWritesOf(running: Running): StoredWrites {
   return { committed: applied, logged: applied };
 }
 
-export function memberFacts(running: Running, { isPublished, record, others }: Known): MemberFacts {
+export function memberFacts(running: Running, known: Known): MemberFacts {
+  const { isPublished, isIncumbent, record, others } = known;
   const { fleet } = running;
   const leader = liveLeaderOf(running);
   const { applied, lastTerm, lastIndex } = fleet.logPosition();
@@ -71,6 +73,8 @@ export function memberFacts(running: Running, { isPublished, record, others }: K
     isServing: isPublished && !running.isQuarantined,
     isFenced: fleet.isFenced() || undefined,
     isJustRestored: isJustRestored(running, record) || undefined,
+    isRestored: fleet.beganWithRestore() || record?.formerUrls !== undefined || undefined,
+    isIncumbent,
     hasLostData: fleet.hasLostData() || undefined,
     lagMs: lagMs && Math.floor(lagMs),
     unfit: unfitness,

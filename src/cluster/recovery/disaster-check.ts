@@ -24,10 +24,13 @@ import {
   withoutForks,
 } from "./forks.ts";
 import {
+  hasAddress,
+  isAt,
   isLeader,
   isSameCluster,
   isStopping,
   isTakenForCopy,
+  memberUrlsOf,
   namesOf,
   succeeds,
   voterRows,
@@ -40,7 +43,8 @@ export const CUT_LINK_WARNING =
 
 const TAKEOVER_WARNING =
   "When the lost hosts reach the new cluster, they stop and join it. A host with writes that\n" +
-  "the new cluster lacks keeps its data until you run this command again.";
+  "the new cluster lacks keeps its data until you run this command again. If they have been\n" +
+  "serving all along, they give way only to a new cluster that has accepted writes.";
 
 const APART_NOTE =
   "This data comes from another address, so it may be a copy. The new cluster stays apart from\n" +
@@ -63,7 +67,7 @@ export interface DisasterPlan {
   readonly kind: "recover" | "keep";
   /** The other sides' lineages as shown to the operator. Only these writes may be discarded. */
   readonly shown: readonly Lineage[];
-  /** The other clusters that this host's cluster replaces. Their hosts will join it. */
+  /** The clusters that were shown as other sides. Their hosts stop and join this one. */
   readonly replaces: readonly ClusterRef[];
   /** The highest revision on any host of the cluster and in any backup. */
   readonly revisionSeen: number;
@@ -111,13 +115,19 @@ export function checkDisaster(
   });
   const refusal = hasLeader ? undefined : refusalOf(hosts);
   if (refusal !== undefined) return { text: "", refusal };
-  if (hasLeader && rivals.length + newer.length === 0) return { text: "", refusal: HAS_LEADER };
+  const unknown = uncomparedIn(hosts);
+  const unlisted = unknown.filter((url) => !hasAddress(memberUrlsOf(self), url));
+  if (hasLeader && rivals.length + newer.length === 0)
+    return { text: "", refusal: unlisted.length > 0 ? olderSideText(unlisted) : HAS_LEADER };
   const sides = otherSides(self, rivals, self.originalAt === undefined ? newer : []);
   const plan: DisasterPlan = {
     kind: isKept ? "keep" : "recover",
     // A copy does not replace the original cluster, so it must not discard the original's backups.
     shown: isCopy ? otherSides(self, rivals, []).shown : sides.shown,
-    replaces: sides.replaces,
+    // Only a recovery leaves the cluster behind, and a copy never replaces its original.
+    replaces: sides.replaces.filter(
+      (one) => !isSameCluster(one, self.cluster) || !(isKept || isCopy),
+    ),
     revisionSeen: highestRevision(related, saved),
     isCopy,
     isContested:
@@ -127,7 +137,7 @@ export function checkDisaster(
   const lines = [
     ...situationText(hosts, wallMs, plan, sides),
     ...(newer.length > 0 && self.originalAt === undefined ? [NEWER_BACKUPS_NOTE] : []),
-    ...(hasLeader ? [] : self.servers).map(
+    ...(hasLeader ? unlisted : unknown).map(
       (url) => `WARNING: the member at ${url} cannot be compared, and may hold newer data.`,
     ),
     ...(typeof backups === "string"
@@ -135,6 +145,20 @@ export function checkDisaster(
       : []),
   ];
   return { text: `${lines.join("\n")}\n`, plan };
+}
+
+/** The URLs at which a member runs that reports no facts. */
+function uncomparedIn(hosts: Hosts): string[] {
+  return hosts[0].servers.filter((url) => !hosts.some((host) => isAt(host, [url])));
+}
+
+function olderSideText(urls: readonly string[]): string {
+  return (
+    `this host's cluster has a leader, but etcd or a release before 0.7.0 runs at ` +
+    `${urls.toSorted().join(", ")} outside that cluster, and this command can neither compare ` +
+    "nor stop it. Stop the members of the side to discard, move their data aside, and add them " +
+    "again (docs/operating/split-brain.md#older-releases-and-mixed-clusters)"
+  );
 }
 
 /**
@@ -278,9 +302,10 @@ function quorumLossText(
     "have acknowledged writes that never reached this host. Their number is unknown.";
   const noLoss =
     "No acknowledged write is missing: the lost voters could not commit by themselves.";
+  const isUnchecked = lost.some((row) => isAt(row, uncomparedIn(hosts)));
   return [
     `Cluster ${self.cluster?.id} has no quorum: ${lost.length} of ${voters.length} voters are ` +
-      `lost (${namesOf(lost)}).`,
+      `lost${isUnchecked ? " or cannot be checked" : ""} (${namesOf(lost)}).`,
     ...peers
       .filter(({ member }) => member?.hasLostData === true)
       .map(

@@ -10,8 +10,9 @@ import {
 } from "#lineage";
 import { writesText } from "#runbook";
 import type { ClusterRef, HostFacts } from "./facts.ts";
-import { storedWritesIn } from "./forks.ts";
-import { isLeader, isSameCluster } from "./hosts.ts";
+import { areInStep, storedWritesIn } from "./forks.ts";
+import { isChosen, isLeader, isSameCluster, succeeds } from "./hosts.ts";
+import { hasLeader } from "./sides.ts";
 
 /** The newest backed-up state of one timeline (one side of a fork) in the backup location. */
 export interface BackupSide {
@@ -29,7 +30,7 @@ export interface OtherSides {
   readonly shown: readonly Lineage[];
   /** The names of the hosts in `lines`. Empty if only backups differ. */
   readonly names: readonly string[];
-  /** The other clusters found among the hosts. Their hosts will stop and join this cluster. */
+  /** The clusters of those hosts. */
   readonly replaces: readonly ClusterRef[];
 }
 
@@ -81,14 +82,17 @@ export function otherSides(
         : `${writesText(countLacking(own, theirs))} that ${self.name} lacks`;
   const foreign = hosts.filter((host) => isUnreplaced(host, self));
   const losers = hosts.filter(
-    (host) => foreign.includes(host) || coverage(own, storedWritesIn(host).logged) === "lacks",
+    (host) =>
+      foreign.includes(host) ||
+      coverage(own, storedWritesIn(host).logged) === "lacks" ||
+      (isLeader(host) && !areInStep(self, host)),
   );
   const hostLine = (host: HostFacts): string =>
     `  ${host.name}${isServingLeader(host) ? ", a leader that serves clients," : ""} is at ` +
     `revision ${revisionOf(host)}, with ${lacked(storedWritesIn(host).logged)}.`;
   const backupLine = ({ name, revision, lineage }: BackupSide): string =>
     `  The backups in ${name} reach revision ${revision}, with ${lacked(lineage)}.`;
-  const clusters = foreign.flatMap(({ cluster }) => cluster ?? []);
+  const clusters = losers.flatMap(({ cluster }) => cluster ?? []);
   return {
     lines: [...losers.map(hostLine).sort(), ...backups.map(backupLine)],
     names: losers.map(({ name }) => name),
@@ -106,8 +110,13 @@ function isServingLeader(host: HostFacts): boolean {
   return isLeader(host) && host.member?.isFenced !== true;
 }
 
-/** Whether the other host's cluster is neither that of `self`, nor its predecessor or original. */
-export function isUnreplaced({ cluster }: HostFacts, self: HostFacts): boolean {
-  const { predecessors = [], copiedFrom } = self.member?.record ?? {};
-  return ![self.cluster, copiedFrom, ...predecessors].some((one) => isSameCluster(one, cluster));
+/**
+ * Whether `other` is in another cluster, which only an operator's choice can make join that of
+ * `self`. A predecessor needs none, unless it has a leader or was itself chosen.
+ */
+export function isUnreplaced(other: HostFacts, self: HostFacts): boolean {
+  const own = [self.cluster, self.member?.record?.copiedFrom];
+  if (own.some((one) => isSameCluster(one, other.cluster))) return false;
+  if (!succeeds(self, other.cluster)) return true;
+  return !isChosen(self, other) && (hasLeader(other) || succeeds(other, self.cluster));
 }

@@ -31,6 +31,11 @@ export const SUCCESSION_FIELDS = {
    * on one of those members' hosts. Since 0.7.0.
    */
   formerUrls: array(string).optional(),
+  /**
+   * The predecessors that the operator was shown as another side. They give way even if they serve
+   * clients. Absent up to 0.7.0.
+   */
+  chosenOver: array(CLUSTER_REF).optional(),
 };
 
 export type MemberRow = Infer<typeof MEMBER_ROW>;
@@ -70,6 +75,13 @@ export const MEMBER_FIELDS = {
   isFenced: boolean.optional(),
   /** Whether the member's cluster began with a restore and has had no write since. Since 0.7.0. */
   isJustRestored: boolean.optional(),
+  /** Whether the member's cluster began with a restore or a recovery. Absent up to 0.7.0. */
+  isRestored: boolean.optional(),
+  /**
+   * Whether the member has been serving clients, so that a side that starts now must wait. Absent
+   * up to 0.7.0, and only then.
+   */
+  isIncumbent: boolean.optional(),
 };
 
 export type MemberFacts = Infer<typeof MEMBER_FACTS>;
@@ -87,6 +99,8 @@ const STORED_MEMBER = object({
   memberId: hexId,
   /** The member's peer URLs according to the member list in its own data. */
   peerUrls: array(string),
+  /** One peer URL of each member in that list. Absent up to 0.7.0. */
+  memberUrls: array(string).optional(),
 });
 
 export const HOST_FIELDS = {
@@ -136,7 +150,12 @@ export const HOST_FIELDS = {
 };
 
 export type HostFacts = Infer<typeof HOST_FACTS>;
-export const HOST_FACTS = object({ ...HOST_FIELDS, member: MEMBER_FACTS.optional() });
+export const HOST_FACTS = object({
+  ...HOST_FIELDS,
+  /** Random for each run of the host's agent. Absent if it has none. */
+  boot: string.optional(),
+  member: MEMBER_FACTS.optional(),
+});
 
 /** All hosts that respond. The first is the host that makes the decision. */
 export type Hosts = readonly [HostFacts, ...HostFacts[]];

@@ -1,41 +1,76 @@
 /**
  * When a cluster has split in two, only one side serves clients. The members of the other side are
- * fenced: they refuse clients. This class keeps a member fenced through short interruptions of the
- * serving side, such as an election or a few missed polls.
+ * fenced: they refuse clients. This class adds time to the rules of sides.ts. It tells a member
+ * that serves from one that has only just started, and keeps both that and a fence in place through
+ * short interruptions, such as an election or a few missed polls.
+ *
+ * Invariant: a fenced member is never the incumbent.
  */
 import type { Hosts } from "./facts.ts";
 import { areInStep } from "./forks.ts";
 import { isAt } from "./hosts.ts";
 import type { Fenced } from "./split.ts";
-import type { DataVerdict } from "./verdict.ts";
+import type { DataStep } from "./step.ts";
 
+/** A side has stopped serving once it has had no leader for this many election timeouts. */
 const HOLD_TIMEOUTS = 5;
+/**
+ * A side counts as serving after this many election timeouts with a leader. By then it has polled
+ * the other hosts, and would have found a side that served before it.
+ */
+const START_TIMEOUTS = 3;
 
 export class Fence {
   readonly #holdMs: number;
+  readonly #startMs: number;
   #last: (Fenced & { readonly atMs: number; readonly decision: string | undefined }) | undefined;
+  /** Since when the member has served. `untilMs` is set while it has no leader. */
+  #service: { readonly sinceMs: number; readonly untilMs?: number } | undefined;
 
   constructor(electionTimeoutMs: number) {
     this.#holdMs = HOLD_TIMEOUTS * electionTimeoutMs;
+    this.#startMs = START_TIMEOUTS * electionTimeoutMs;
+  }
+
+  /** Whether the member serves clients, so that a side that starts now must wait. */
+  isIncumbent(nowMs: number): boolean {
+    if (this.#service === undefined) return false;
+    const { sinceMs, untilMs = nowMs } = this.#service;
+    return untilMs - sinceMs >= this.#startMs && nowMs - untilMs < this.#holdMs;
   }
 
   /**
-   * Records the latest verdict. Returns why the member must refuse clients, or undefined if it may
-   * serve them.
+   * Records the latest step. Returns why the member must refuse clients, or undefined if it may
+   * serve them. Call it at least whenever the member's leader changes.
    */
-  update(verdict: DataVerdict, [self, ...others]: Hosts, nowMs: number): string | undefined {
+  update(step: DataStep, hosts: Hosts, nowMs: number): string | undefined {
+    const [{ member, replacedBy }] = hosts;
+    const held = this.#reason(step, hosts, nowMs);
+    const reason = replacedBy
+      ? `\`holdfast disaster\` replaced this member's cluster with cluster ${replacedBy.id}`
+      : held;
+    const last = this.#service;
+    const isOver = nowMs - (last?.untilMs ?? nowMs) >= this.#holdMs;
+    if (reason !== undefined) this.#service = undefined;
+    else if (member?.leader === undefined) this.#service = last && { untilMs: nowMs, ...last };
+    else this.#service = { sinceMs: last === undefined || isOver ? nowMs : last.sinceMs };
+    return reason;
+  }
+
+  #reason(step: DataStep, [self, ...others]: Hosts, nowMs: number): string | undefined {
     const decision = self.lineage?.spans.findLast(({ writes }) => writes === 0)?.name;
-    if (verdict.kind === "fence") {
-      this.#last = { ...verdict, atMs: nowMs, decision };
-      return verdict.reason;
+    if (step.kind === "fence") {
+      this.#last = { ...step, atMs: nowMs, decision };
+      return step.reason;
     }
     const last = this.#last;
     if (last === undefined) return undefined;
     const writer = others.find((host) => isAt(host, last.writer?.peerUrls ?? []));
+    const hasGivenWay = writer?.member?.isFenced === true || writer?.replacedBy !== undefined;
     const isOver =
       decision !== last.decision ||
       (last.writer === undefined && self.member?.leader !== undefined) ||
-      (writer !== undefined && (writer.member?.isFenced === true || areInStep(self, writer))) ||
+      (writer !== undefined && (hasGivenWay || areInStep(self, writer))) ||
       nowMs - last.atMs >= this.#holdMs;
     if (isOver) this.#last = undefined;
     return this.#last?.reason;

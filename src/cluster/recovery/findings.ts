@@ -3,7 +3,8 @@ import { coverage, forkSides } from "#lineage";
 import { diagnose, type Finding } from "#runbook";
 import type { HostFacts, Hosts } from "./facts.ts";
 import { areRelated, hasOwnWrites, writesToPreserve } from "./forks.ts";
-import { isLeader, withReplacedStopped } from "./hosts.ts";
+import { isLeader, isSameCluster, leaderAmong, withReplacedStopped } from "./hosts.ts";
+import { hasLeader, originOf } from "./sides.ts";
 
 /**
  * Whether the leader (the first argument) may only appear to lack writes of `host`, because the
@@ -37,17 +38,35 @@ export function forkFindings(hosts: Hosts): Finding[] {
     areRelated(self, other) &&
     coverage(self.lineage, other.lineage) === "lacks" &&
     coverage(other.lineage, self.lineage) === "lacks";
-  const [own, ...apart] = [
-    self,
-    ...others.filter((other) =>
-      self.member?.leader === undefined
+  const apart = others.filter(
+    (other) =>
+      writesToPreserve(other) !== undefined &&
+      (self.member?.leader === undefined
         ? (lacks(other, self) && !mayBeOutdated(other, self)) || (!isLed && isForked(other))
-        : lacks(self, other),
-    ),
-  ].flatMap((host) => {
+        : lacks(self, other)),
+  );
+  const [own, ...theirs] = [self, ...apart].flatMap((host) => {
     const lineage = writesToPreserve(host);
     return lineage === undefined ? [] : [{ name: host.name, lineage }];
   });
-  if (own === undefined || apart.length === 0) return [];
-  return [diagnose("history-fork", { name: "", ...forkSides(own, apart) })];
+  const rival = leaderAmong(apart) ?? apart[0];
+  if (own === undefined || rival === undefined || theirs.length < apart.length) return [];
+  const sides = forkSides(own, theirs);
+  const serves = (host: HostFacts): boolean => hasLeader(host) && host.member?.isFenced !== true;
+  const isRestoredApart =
+    isSameCluster(self.cluster, rival.cluster) &&
+    [self, rival].every(({ member }) => member?.isJustRestored === true);
+  const hasOtherSnapshot = isRestoredApart || undefined;
+  return [
+    diagnose("history-fork", {
+      name: "",
+      ours: {
+        ...sides.ours,
+        origin: originOf(self, rival),
+        serves: serves(self),
+        hasOtherSnapshot,
+      },
+      theirs: { ...sides.theirs, origin: originOf(rival, self), serves: apart.some(serves) },
+    }),
+  ];
 }

@@ -1,7 +1,16 @@
 /** Compares the reports of hosts to find out whether their data is related or has forked. Pure. */
 import { areForked, coverage, type StoredWrites, knowsPartOf, type Lineage } from "#lineage";
 import { type ClusterRef, type HostFacts, stateOf } from "./facts.ts";
-import { isAt, isLeader, isSameCluster, lists, sharesUrl, succeeds, voterRows } from "./hosts.ts";
+import {
+  isAt,
+  isLeader,
+  isSameCluster,
+  lists,
+  shareAddress,
+  sharesUrl,
+  succeeds,
+  voterRows,
+} from "./hosts.ts";
 
 /** Converts stored writes to the fields of a host report. `storedWritesIn` reads them back. */
 export function lineageFields(
@@ -68,15 +77,23 @@ export function areRelated(a: HostFacts, b: HostFacts): boolean {
   const [first, second] = [a, b].map(({ member }) => member?.record?.copiedFrom);
   if (first?.id !== second?.id) return false;
   // Check for shared addresses, because a cluster that was restored on other hosts is a copy.
-  const isInPlace = lists(a, b) || lists(b, a);
+  const isInPlace = shareAddress(a, b);
   // A cluster that was restored from an etcd snapshot, or bootstrapped a second time, has no writes
   // in common with the old cluster. Only their addresses can show that the two are related.
-  if ((a.member?.isJustRestored && lists(b, a)) || (b.member?.isJustRestored && lists(a, b)))
+  if ((a.member?.isJustRestored && isListed(a, b)) || (b.member?.isJustRestored && isListed(b, a)))
     return true;
   if (!knowsPartOf(a.lineage, b.lineage)) return isInPlace && a.cluster?.id === b.cluster?.id;
   // Skip the address check for a replaced host: it reports no member list, and its successor may
   // have been restored since.
   return isInPlace || a.replacedBy !== undefined || b.replacedBy !== undefined;
+}
+
+/**
+ * Whether the cluster of `other` lists an address of the restored cluster of `host`. A single
+ * member counts only at its real address, since a restore registers whatever URL its flags give.
+ */
+function isListed(host: HostFacts, other: HostFacts): boolean {
+  return voterRows(host.member).length > 1 ? shareAddress(host, other) : lists(other, host);
 }
 
 /**

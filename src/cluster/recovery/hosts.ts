@@ -1,5 +1,6 @@
 /** Predicates and lookups for hosts, their clusters and their addresses. Pure. */
 import { compareKeys, peerAddressOf } from "#base";
+import { overrules } from "#lineage";
 import type { ClusterRef, HostFacts, Hosts, MemberFacts, MemberRow } from "./facts.ts";
 
 /**
@@ -76,11 +77,58 @@ export function succeeds({ member }: HostFacts, cluster: ClusterRef | undefined)
   return member?.record?.predecessors.some((lost) => isSameCluster(lost, cluster)) === true;
 }
 
-/** Whether the cluster of `host` has a member or a standby at the address of `other`. */
-export function lists({ member }: HostFacts, { peerUrls }: HostFacts): boolean {
-  return [...(member?.members ?? []), ...(member?.record?.standbys ?? [])].some((row) =>
-    isAt(row, peerUrls),
+/** Whether the cluster of `host` was created by an offline recovery from the cluster of `other`. */
+export function isRecoveredFrom(host: HostFacts, other: HostFacts): boolean {
+  return (
+    host.member?.record?.unsettled?.some((lost) => isSameCluster(lost, other.cluster)) === true
   );
+}
+
+/**
+ * Whether an operator who was shown both sides chose that of `host` over that of `other`. If both
+ * were chosen, the choice that was made in knowledge of the other counts, or else neither.
+ */
+export function isChosen(host: HostFacts, other: HostFacts): boolean {
+  if (!wasPreferred(host, other)) return false;
+  const isLater = overrules(host.lineage, other.lineage);
+  return isLater === overrules(other.lineage, host.lineage) ? !wasPreferred(other, host) : isLater;
+}
+
+/**
+ * Between two clusters, discarded writes prove no choice: a restore or a recovery also discards
+ * those that it has only seen in backups. But releases up to 0.7.0 record nothing else.
+ */
+function wasPreferred(host: HostFacts, other: HostFacts): boolean {
+  const { member, cluster, lineage } = host;
+  if (member?.record?.chosenOver?.some((one) => isSameCluster(one, other.cluster))) return true;
+  const isByOldRelease = member?.isIncumbent === undefined && succeeds(host, other.cluster);
+  return (
+    (isSameCluster(cluster, other.cluster) || isByOldRelease) && overrules(lineage, other.lineage)
+  );
+}
+
+export function hasAgent({ boot }: HostFacts): boolean {
+  return boot !== undefined;
+}
+
+function placesOf({ member }: HostFacts): Pick<MemberRow, "peerUrls">[] {
+  return [...(member?.members ?? []), ...(member?.record?.standbys ?? [])];
+}
+
+/** Whether the cluster of `host` has a member or a standby at the address of `other`. */
+export function lists(host: HostFacts, { peerUrls }: HostFacts): boolean {
+  return placesOf(host).some((row) => isAt(row, peerUrls));
+}
+
+/** Whether the two hosts' clusters both claim some address, which need not be that of either. */
+export function shareAddress(a: HostFacts, b: HostFacts): boolean {
+  const theirs = placesOf(b).flatMap(({ peerUrls }) => peerUrls);
+  return lists(a, b) || lists(b, a) || placesOf(a).some((row) => isAt(row, theirs));
+}
+
+/** One peer URL of each member of the host's cluster. */
+export function memberUrlsOf({ member }: HostFacts): string[] {
+  return member?.members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)) ?? [];
 }
 
 export function isAt(row: Pick<MemberRow, "peerUrls">, urls: readonly string[]): boolean {
@@ -102,7 +150,11 @@ export function withReplacedStopped([self, ...others]: Hosts): Hosts {
       : {
           ...host,
           member: undefined,
-          stored: { memberId: host.member.id, peerUrls: host.peerUrls },
+          stored: {
+            memberId: host.member.id,
+            peerUrls: host.peerUrls,
+            memberUrls: memberUrlsOf(host),
+          },
         };
   return [counted(self), ...others.map(counted)];
 }

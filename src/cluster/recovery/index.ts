@@ -35,18 +35,20 @@ export { forkFindings } from "./findings.ts";
 export { areInStep, areRivals, lineageFields, withoutForks } from "./forks.ts";
 export {
   hasAddress,
+  hasAgent,
   isAt,
   isLeader,
   isSameCluster,
   isTakenForCopy,
   leaderAmong,
+  memberUrlsOf,
   namesOf,
   preferredHost,
   sharesUrl,
   succeeds,
 } from "./hosts.ts";
 export { hasWrongUrl, isListedByOtherCluster } from "./restored-url.ts";
-export { isUnlisted, nextSeatStep, seatOf } from "./seats.ts";
+export { nextSeatStep, seatOf, type SeatStep } from "./seats.ts";
 export { succeedOneCluster } from "./split.ts";
 export { type ForeignWalFacts, type Mismatch, planNewRegistration } from "./start/added-again.ts";
 export { areFlagsForeign, runsMember } from "./start/clones.ts";
@@ -74,4 +76,5 @@ export {
   rowAt,
 } from "./start/reports.ts";
 export type { BootstrapMember, JoinMode, StartMode } from "./start/start-mode.ts";
-export { successorOf, type DataVerdict, verdictOn } from "./verdict.ts";
+export { type DataStep, dataStep } from "./step.ts";
+export { givesWayTo, successorOf } from "./succession.ts";

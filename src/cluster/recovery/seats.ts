@@ -4,7 +4,7 @@
  * address. The host then starts as that learner. Pure.
  */
 import type { HostFacts, Hosts, MemberRow } from "./facts.ts";
-import { isAt } from "./hosts.ts";
+import { hasAgent, isAt } from "./hosts.ts";
 import { verdictOn } from "./verdict.ts";
 
 export type SeatStep =
@@ -21,6 +21,7 @@ export function seatOf(host: HostFacts, leader: HostFacts): MemberRow | undefine
 /** If `self` is the leader: the next membership change needed to let a replaced host join. */
 export function nextSeatStep([self, ...others]: Hosts): SeatStep | undefined {
   const host = others.find((other) => {
+    if (hasAgent(other) || other.replacedBy === undefined) return false;
     const verdict = verdictOn([other, self]);
     return verdict.kind === "leave" && verdict.reason === "disaster" && !seatOf(other, self);
   });

@@ -20,7 +20,7 @@ const [EARLY, LATE, FORKED] = [lineageOf("a:5"), lineageOf("a:9"), lineageOf("a:
 const [A, B] = ["a", "b"].map((name) => voter(name, LATE, { leader: "a" }));
 
 function alone(name: string, more: Partial<MemberFacts> = {}): HostFacts {
-  const own = voter(name, FORKED, { leader: name, members: rows(name), ...more });
+  const own = voter(name, FORKED, { leader: name, members: rows(name), isRestored: true, ...more });
   return { ...own, cluster: { id: "e", incarnation: "3" } };
 }
 
@@ -36,8 +36,65 @@ const asFenced = (one: HostFacts): HostFacts => ({
   member: { ...one.member!, isFenced: true },
 });
 
-test("verdictOn: two sides have a leader → the one with fewer of the common voters is fenced", () => {
-  assert.equal(fenced(A, B, alone("c")), "c");
+const serving = (one: HostFacts): HostFacts => ({
+  ...one,
+  member: { ...one.member!, isIncumbent: true },
+});
+const asOld = (one: HostFacts): HostFacts => ({
+  ...one,
+  member: { ...one.member!, isIncumbent: undefined },
+});
+/** Restored from a backup with the writes EARLY. USED has accepted writes since. */
+const UNUSED = { ...alone("c"), lineage: chosenOver(EARLY) };
+const USED = {
+  ...UNUSED,
+  lineage: { ...EARLY, spans: [...UNUSED.lineage.spans, { name: "b", index: 9, writes: 2 }] },
+};
+
+test("verdictOn: one side serves → the one that starts later is fenced, whatever it holds", () => {
+  assert.equal(fenced(serving(A), B, USED), "c");
+  assert.equal(fenced(A, B, serving(UNUSED)), "ab");
+});
+
+test("verdictOn: both sides serve, or both start → a restore goes on only if it has accepted writes", () => {
+  assert.deepEqual([fenced(A, B, USED), fenced(A, B, UNUSED)], ["ab", "c"]);
+  assert.equal(fenced(serving(A), serving(B), serving(USED)), "ab");
+  assert.equal(fenced(serving(A), serving(B), serving(UNUSED)), "c");
+});
+
+test("verdictOn: only a follower of the side that serves is in reach → the newcomer is fenced", () => {
+  const follower = serving(alone("c", { leader: "d", members: rows("cde") }));
+  assert.equal(verdictOn([A, B, follower]).kind, "fence");
+});
+
+test("verdictOn: a restore has discarded the writes of backups → it is no choice against a running side", () => {
+  assert.equal(fenced(serving(A), B, { ...UNUSED, lineage: chosenOver(EARLY, LATE) }), "c");
+});
+
+test("verdictOn: a recovery has not seen a side that serves → it waits, until an operator chooses it", () => {
+  const recovered = successor("c", chosenOver(EARLY, LATE));
+  const kinds = (own: HostFacts, other: HostFacts): string[] => [
+    verdictOn([own, other]).kind,
+    verdictOn([other, own]).kind,
+  ];
+  assert.deepEqual(kinds(serving(A), recovered), ["run", "fence"]);
+  assert.deepEqual(kinds(A, serving(recovered)), ["set-replaced", "run"]);
+  const record = { ...recovered.member!.record!, chosenOver: [CLUSTER] };
+  const chosen = asFenced({ ...recovered, member: { ...recovered.member!, record } });
+  assert.deepEqual(kinds(serving(A), chosen), ["set-replaced", "run"]);
+});
+
+test("verdictOn: the other side runs 0.7.0 → its own verdict stands, so that one side serves", () => {
+  assert.equal(fenced(asOld(A), asOld(B), USED), "c");
+  assert.equal(verdictOn([asFenced(UNUSED), asFenced(asOld(A))]).kind, "run");
+});
+
+test("verdictOn: the recovery that replaced a host is undone → it serves again once all members show that", () => {
+  const held = { ...voter("a", LATE), replacedBy: successor("c", EARLY).cluster };
+  const [b, c] = [{ ...held, ...voter("b", LATE) }, voter("c", EARLY)];
+  assert.deepEqual(verdictOn([held, b, c]), { kind: "set-replaced", by: undefined });
+  assert.equal(verdictOn([held, b]).kind, "wait");
+  assert.equal(verdictOn([held, b, stopped(successor("c", EARLY))]).kind, "wait");
 });
 
 test("verdictOn: a restored host → is fenced before it leads, unless the others have no leader", () => {
@@ -49,7 +106,10 @@ test("verdictOn: a restored host → is fenced before it leads, unless the other
 test("verdictOn: a restored host has the ID of another host's member → is no copy, and is fenced", () => {
   const members = [{ ...rows("c")[0], id: "a" }];
   for (const isJustRestored of [true, false]) {
-    assert.equal(fenced(A, B, alone("c", { isJustRestored, id: "a", leader: "a", members })), "c");
+    assert.equal(
+      fenced(serving(A), B, alone("c", { isJustRestored, id: "a", leader: "a", members })),
+      "c",
+    );
   }
 });
 
@@ -64,14 +124,16 @@ test("verdictOn: a restore registered a wrong URL → the host is fenced only at
   }
 });
 
-test("verdictOn: a member was forced to run alone → the majority that it removed is fenced", () => {
-  assert.equal(fenced(A, B, { ...alone("c", { removed: ["a", "b"] }), cluster: CLUSTER }), "ab");
+test("verdictOn: a member was forced to run alone → the majority that it removed is fenced, unless it served first", () => {
+  const forced = { ...alone("c", { removed: ["a", "b"] }), cluster: CLUSTER };
+  assert.equal(fenced(A, forced), "a");
+  assert.equal(fenced(serving(A), forced), "c");
 });
 
 test("verdictOn: a fenced side → fences nobody, and of two such sides one is released", () => {
-  assert.equal(fenced(asFenced(A), B, alone("c")), "ab");
-  assert.equal(fenced(asFenced(A), asFenced(B), asFenced(alone("c"))), "bc");
-  assert.equal(fenced(A, asFenced(B), asFenced(alone("c"))), "c", "then its follower");
+  assert.equal(fenced(asFenced(A), B, UNUSED), "ab");
+  assert.equal(fenced(asFenced(A), asFenced(B), asFenced(UNUSED)), "bc");
+  assert.equal(fenced(A, asFenced(B), asFenced(UNUSED)), "c");
 });
 
 test("verdictOn: a copy at other addresses, or an old report of a leader → nobody is fenced", () => {
@@ -108,14 +170,33 @@ test("Fence: the other side falls silent → holds for five election timeouts, o
   const fence = new Fence(100);
   const holds = (nowMs: number, ...hosts: Hosts) =>
     fence.update(verdictOn(hosts), hosts, nowMs) !== undefined;
-  const c = alone("c");
+  const c = UNUSED;
   assert.deepEqual([holds(0, c, A, B), holds(499, c), holds(500, c)], [true, true, false]);
-  const chosen = { ...c, lineage: chosenOver(FORKED, LATE) };
+  const record = { predecessors: [CLUSTER], chosenOver: [CLUSTER] };
+  const chosen = { ...c, member: { ...c.member!, record }, lineage: chosenOver(c.lineage, LATE) };
   assert.deepEqual([holds(600, c, A, B), holds(601, chosen, A, B)], [true, false]);
 });
 
+test("Fence: a member is the incumbent after three election timeouts, and through an election", () => {
+  const fence = new Fence(100);
+  const at = (nowMs: number, self: HostFacts): boolean => {
+    fence.update({ kind: "run" }, [self], nowMs);
+    return fence.isIncumbent(nowMs);
+  };
+  const leaderless = voter("a", LATE);
+  assert.deepEqual(
+    [at(0, leaderless), at(100, A), at(399, A), at(400, A)],
+    [false, false, false, true],
+  );
+  assert.deepEqual([at(500, leaderless), at(999, A)], [true, true]);
+  assert.deepEqual(
+    [at(1_000, leaderless), at(1_500, leaderless), at(1_600, A)],
+    [true, false, false],
+  );
+});
+
 test("nextSeatStep: a replaced host → gets a learner only once its writes are covered", () => {
-  const waiting = { ...A, replacedBy: successor("c", EARLY).cluster };
+  const waiting = { ...A, boot: undefined, replacedBy: successor("c", EARLY).cluster };
   assert.equal(nextSeatStep([successor("c", chosenOver(EARLY)), waiting]), undefined);
   const step = nextSeatStep([successor("c", chosenOver(EARLY, LATE)), waiting]);
   assert.deepEqual(step, { kind: "add", peerUrls: urlsOf("a") });
@@ -132,10 +213,21 @@ test("verdictOn: a new member of the chosen incarnation does not know it yet →
   const [chosen, added] = [successor("a", LATE), { ...rows("d")[0], name: "" }];
   const joiner = { ...voter("d", lineageOf("")), cluster: { id: CLUSTER.id } };
   const kindOf = (self: HostFacts, leader: string | undefined, row = added) => {
-    const member = { ...chosen.member!, leader, members: [...rows("a"), row] };
+    const member = { ...chosen.member!, isIncumbent: true, leader, members: [...rows("a"), row] };
     return verdictOn([self, { ...chosen, cluster: { ...CLUSTER, incarnation: "2" }, member }]).kind;
   };
   assert.deepEqual([kindOf(joiner, "a"), kindOf(joiner, undefined)], ["run", "run"]);
   assert.equal(kindOf({ ...joiner, cluster: CLUSTER }, "a"), "set-replaced");
   assert.equal(kindOf(joiner, "a", { ...added, id: "e" }), "set-replaced");
+});
+
+test("forkFindings: one cluster's hosts were restored from different files → it says so", () => {
+  const [a, b] = [EARLY, LATE].map((lineage, at) => {
+    const spans = [...lineage.spans, { name: `file${at}`, index: 3, writes: 0 }];
+    return voter("ab"[at], { ...lineage, spans }, { leader: undefined, isJustRestored: true });
+  });
+  assert.match(
+    forkFindings([a, b])[0].problem,
+    /^the hosts were restored from different snapshots/,
+  );
 });

@@ -5,20 +5,21 @@
  * - Data is discarded only with a permit from #lineage, after the member has stopped serving.
  * - A host whose cluster an operator has replaced serves no client until it has joined the new one.
  */
-import {
-  countLacking,
-  coverage,
-  EMPTY_LINEAGE,
-  overrules,
-  type Permit,
-  permitToDiscard,
-} from "#lineage";
+import { countLacking, coverage, EMPTY_LINEAGE, type Permit, permitToDiscard } from "#lineage";
 import { writesText } from "#runbook";
 import { type CopyDecision, copyText, decideCopy } from "./copies.ts";
 import { type ClusterRef, type HostFacts, type Hosts, stateOf } from "./facts.ts";
 import { writesToPreserve, withoutForks } from "./forks.ts";
-import { isLeader, isSameCluster, leaderAmong, succeeds, withReplacedStopped } from "./hosts.ts";
+import {
+  isChosen,
+  isLeader,
+  isSameCluster,
+  leaderAmong,
+  succeeds,
+  withReplacedStopped,
+} from "./hosts.ts";
 import { type Fenced, fenceOf } from "./split.ts";
+import { isUndone, leaderlessSuccessor, successorOf } from "./succession.ts";
 
 type LeaveReason = "copy" | "disaster" | "removed" | "wal";
 
@@ -64,7 +65,7 @@ function succession(self: HostFacts, others: readonly HostFacts[]): DataVerdict 
     others.filter((host) => isLeader(host) && isSameCluster(host.cluster, cluster));
   const chosen = [
     ...leadersOf(successorOf(self, others)),
-    ...leadersOf(self.cluster).filter(({ lineage }) => overrules(lineage, self.lineage)),
+    ...leadersOf(self.cluster).filter((leader) => isChosen(leader, self)),
   ];
   const successor =
     chosen.find(({ lineage }) => coverage(lineage, writesToPreserve(self)) !== "lacks") ??
@@ -100,10 +101,8 @@ function byState(self: HostFacts, others: readonly HostFacts[]): DataVerdict {
     case "wal-only":
       return withWalOnly(self, state.directory, leaderAmong(own));
     case "replaced": {
-      const isBack =
-        leaderlessSuccessor(self, others) === undefined &&
-        leader !== undefined &&
-        coverage(leader.lineage, self.lineage) === "holds";
+      const isLed = leader !== undefined && coverage(leader.lineage, self.lineage) === "holds";
+      const isBack = isUndone(self, others) || (isLed && !leaderlessSuccessor(self, others));
       return isBack ? { kind: "set-replaced", by: undefined } : wait(replacedText(state.by));
     }
     case "removed":
@@ -134,20 +133,6 @@ function byState(self: HostFacts, others: readonly HostFacts[]): DataVerdict {
 }
 
 /**
- * The cluster that replaced this host's cluster through `holdfast disaster`, if it has a leader.
- */
-export function successorOf(self: HostFacts, others: readonly HostFacts[]): ClusterRef | undefined {
-  const own = withoutForks(self, others).filter(({ cluster }) =>
-    isSameCluster(cluster, self.cluster),
-  );
-  const isStranded = ![self, ...own].some(isLeader) && (self.unconfirmed ?? []).length > 0;
-  const isSuccessor = (other: HostFacts): boolean =>
-    succeeds(other, self.cluster) ||
-    (isStranded && isSameCluster(other.member?.record?.copiedFrom, self.cluster));
-  return others.find((other) => isLeader(other) && isSuccessor(other))?.cluster;
-}
-
-/**
  * The verdict for a host with a WAL but an empty data directory. The WAL is moved aside only if a
  * comparison of lineages proves that the leader, `successor`, has all of the WAL's writes or that
  * an operator has discarded them.
@@ -168,19 +153,6 @@ function withWalOnly(
     `the data directory is empty, and the WAL in ${directory} ${found}; correct --data-dir or ` +
       `its mount and restart this host, or, to discard those writes, ${otherwise}`,
   );
-}
-
-/**
- * The cluster that replaced this host's cluster, even if it has no leader. It can lose its leader
- * if, for example, its other voters restart from their old disks.
- */
-function leaderlessSuccessor(
-  self: HostFacts,
-  others: readonly HostFacts[],
-): ClusterRef | undefined {
-  const isLast = ({ cluster }: HostFacts): boolean =>
-    ![self, ...others].some((host) => succeeds(host, cluster));
-  return others.find((other) => succeeds(other, self.cluster) && isLast(other))?.cluster;
 }
 
 /**
@@ -236,9 +208,9 @@ function leaveFor(
 
 function replacedText({ id }: ClusterRef): string {
   return (
-    `an operator has replaced this host's data with the data of cluster ${id}, ` +
-    'whose leader does not respond; start its hosts, or run "holdfast ' +
-    'disaster" on the host whose data you want to keep'
+    `"holdfast disaster" has replaced this host's data with that of cluster ${id}, and no ` +
+    "leader of that cluster responds; start its hosts, or, if that recovery was undone, start " +
+    'all hosts of this cluster; or run "holdfast disaster" on the host whose data you want to keep'
   );
 }
 

@@ -3,15 +3,20 @@
  * not list the other hosts on its side of the fork.
  */
 import { diagnose, type Finding, type Place } from "#runbook";
-import { array, count, matches, object, string } from "#schema";
+import { array, boolean, count, matches, object, string } from "#schema";
 import type { Host } from "./hosts.ts";
 
-const SIDE = object({ hosts: array(string), revision: count, writes: count });
+const SIDE = object({
+  hosts: array(string),
+  revision: count,
+  writes: count,
+  serves: boolean.optional(),
+});
 const SIDES = object({ ours: SIDE, theirs: SIDE });
 
 /**
  * Merges the findings about the same fork into one finding that lists the hosts on both sides. The
- * revisions and write counts come from the first finding.
+ * revisions and write counts come from one of them.
  */
 export function withOneFork(
   findings: readonly Finding[],
@@ -22,7 +27,8 @@ export function withOneFork(
     const { state, parameters } = finding;
     return state === "history-fork" && matches(SIDES, parameters) ? { ...parameters, finding } : [];
   });
-  const [first] = reports;
+  // A member that met the fork in Raft does not know who serves.
+  const first = reports.find(({ ours }) => ours.serves !== undefined) ?? reports[0];
   if (first === undefined) return [...findings];
   const [ours, theirs] = [new Set(first.ours.hosts), new Set(first.theirs.hosts)];
   const add = (side: Set<string>, names: readonly string[]): void => {

@@ -6,6 +6,16 @@ import { printable } from "#base";
 import { type Finding, findingText } from "#runbook";
 
 const LEVELS = ["error", "warning", "progress"] as const;
+/** The symptoms that are not shown under a cause, because they would only retell it. */
+const RETOLD: Readonly<Record<string, readonly string[]>> = {
+  partition: ["peer-disconnected"],
+  "history-fork": [
+    "fleet-blocked",
+    "fleet-host-conflict",
+    "incarnation-conflict",
+    "peer-disconnected",
+  ],
+};
 
 export interface Incident {
   /** The level is "error" if the cause or any symptom is an error. */
@@ -33,11 +43,7 @@ export function incidentsOf(findings: readonly Finding[]): Incident[] {
     );
     const isError = [cause, ...symptoms].some(({ severity }) => severity === "error");
     const level = isError ? "error" : cause.isProgress === true ? "progress" : "warning";
-    // Hide "peer-disconnected" symptoms of a partition, whose finding already lists the broken
-    // links.
-    const shown = symptoms.filter(
-      ({ state }) => state !== "peer-disconnected" || cause.state !== "partition",
-    );
+    const shown = symptoms.filter(({ state }) => RETOLD[cause.state]?.includes(state) !== true);
     return [{ level, cause, symptoms: symptomLines(shown) }];
   });
   return incidents.sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level));

@@ -60,24 +60,42 @@ export interface ForkSide {
   readonly revision: number;
   /** How many of this side's writes the other side lacks. */
   readonly writes: number;
+  /** How this side's timeline began, if an operator began it. */
+  readonly origin?: "recovered" | "restored" | undefined;
+  /** Whether this side was restored as part of the other's cluster, but from another file. */
+  readonly hasOtherSnapshot?: boolean | undefined;
+  /** Whether this side serves clients. Undefined if the reporter does not know. */
+  readonly serves?: boolean | undefined;
 }
 
 export function writesText(count: number): string {
   return count === 1 ? "1 write" : `${count || "no"} writes`;
 }
 
-function forkText({ hosts, revision, writes }: ForkSide): string {
-  return (
-    `${list(hosts)} (revision ${revision}) with ${writesText(writes)} ` +
-    "that the other side lacks"
-  );
+const ORIGINS = {
+  recovered: "recovered as a new cluster, ",
+  restored: "restored from a backup, ",
+} as const;
+
+function forkText({ hosts, revision, origin }: ForkSide): string {
+  return `${list(hosts)} (${(origin && ORIGINS[origin]) ?? ""}revision ${revision})`;
+}
+
+function servingText(a: ForkSide, b: ForkSide): string {
+  if (a.serves === undefined || b.serves === undefined) return "";
+  if (a.serves === b.serves) return a.serves ? "; both serve clients" : "; neither serves clients";
+  return `; clients are served only by ${list((a.serves ? a : b).hosts)}`;
+}
+
+function lossText(kept: ForkSide, { writes }: ForkSide): string {
+  const lost = writes === 0 ? "no known write" : writesText(writes);
+  return `keeping ${list(kept.hosts)} loses ${lost}`;
 }
 
 const DISASTER = "run `holdfast disaster` with the data directory of a running host";
 const CHOOSE =
-  `${DISASTER} of the side to keep, and then restart the other side's clients. The hosts ` +
-  "of the discarded side move their data aside and rejoin; `holdfast utl diff` lists their " +
-  "discarded writes (docs/operating/split-brain.md)";
+  `${DISASTER} of the side to keep. The other side's hosts then move their data aside and ` +
+  "rejoin; restart their clients (docs/operating/split-brain.md)";
 
 const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 
@@ -127,15 +145,19 @@ export const MEMBER_STATES = {
    * The cluster has forked into two timelines, and a host has writes that the other timeline lacks.
    * You must choose which timeline to keep. See [Split brain](docs/operating/split-brain.md).
    */
-  "history-fork": related(FORK, (facts: Facts<{ ours: ForkSide; theirs: ForkSide }>) =>
-    error(
-      "the cluster has two timelines: " +
-        `${[facts.ours, facts.theirs].map(forkText).sort().join(", and ")}`,
-      "they do not replicate to each other, and each side may hold the only " +
-        "copy of acknowledged writes",
+  "history-fork": related(FORK, ({ ours, theirs }: Facts<{ ours: ForkSide; theirs: ForkSide }>) => {
+    // Sort the sides, so that the hosts of both report the same text.
+    const [a, b] = list(ours.hosts) < list(theirs.hosts) ? [ours, theirs] : [theirs, ours];
+    const why = ours.hasOtherSnapshot
+      ? "the hosts were restored from different snapshots, so "
+      : "";
+    const sides = `${forkText(a)}, and ${forkText(b)}${servingText(a, b)}`;
+    return error(
+      `${why}the cluster has two timelines: ${sides}`,
+      `${lossText(a, b)}, and ${lossText(b, a)}`,
       CHOOSE,
-    ),
-  ),
+    );
+  }),
   /**
    * The cluster has split, and a member refuses clients because the other side serves them. The
    * member keeps its data. See [Split brain](docs/operating/split-brain.md).

@@ -31,9 +31,10 @@ import { startWatchdogPings, notifySystemd } from "./process/notify-systemd.ts";
 import { tuneRuntime } from "./process/runtime-flags.ts";
 import { resolveConfig } from "./config/server-config.ts";
 import { awaitPaths } from "./process/named-paths.ts";
-import { MemberRemoved, runMember } from "./startup/running-member.ts";
+import { runMember } from "./startup/running-member.ts";
 import type { RunningMember } from "./startup/start-member.ts";
 import { print, STDERR, STDOUT } from "#host/print";
+import { MemberRemoved } from "#supervisor";
 import { endAtSignal, ignoreUserSignals, stopAtSignal } from "./process/stop-signals.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "./config/versions.ts";
 

@@ -74,7 +74,7 @@ test("utl diff: after a disaster in a fleet → tells lost writes from later one
   await now.delete("/app/dropped");
   [plain, split].forEach(start);
   await prove(new Operator([{ address: survivor.url }]), "history-fork", {
-    says: /h1 .* with 4 writes that the other side lacks, and h2, h3 .* with 5 writes/,
+    says: /h1 \(recovered .*served only by h1.*keeping h1 loses 5 writes, and keeping h2, h3 loses 4 writes/,
     async remedy(text) {
       assert.deepEqual(globSync(`${fleet.directory}/*/member.quarantine-*`), []);
       const kept = await shell.run(

@@ -16,8 +16,11 @@ inBothModes(
     await scene.kill(h2, h3);
     scene.wipe(h3);
     scene.start(h3);
-    await h3.server.says(/has lost its data and cannot rejoin|to have a leader|has no leader/);
-    assert.match(await keepDataOf(h1.directory), /2 of 3 voters are lost/);
+    await h3.server.says(/has lost its data and cannot rejoin|to have a leader|leads cluster/);
+    assert.match(
+      await keepDataOf(h1.directory),
+      /2 of 3 voters are lost[^]*h2 does not respond at \S+ \(.*ECONNREFUSED/,
+    );
     scene.start(h2);
     await scene.whole(["/common"]);
   },
@@ -41,24 +44,20 @@ inBothModes(
     t.after(() => clearInterval(writer));
 
     scene.start(h2, h3);
-    await prove(
-      scene.operator(h1),
-      scene.mode === "agents" ? "history-fork" : "incarnation-conflict",
-      {
-        says: /h2, h3\b[^)]*revision 3\) with 1 write that the other side lacks.*`holdfast disaster`/,
-        async remedy() {
-          assert.deepEqual(scene.aside(), []);
-          await scene.assertRefuses(h2);
-          const text = await keepDataOf(h2.directory);
-          assert.match(
-            text,
-            /h1, a leader that serves clients, is at revision 1\d{9}, with \d+ writes/,
-          );
-          assert.match(text, /accepted more writes before it stopped/);
-          assert.match(text, /revision +2\d{9} /);
-        },
+    await prove(scene.operator(h1), "history-fork", {
+      says: /h2, h3 \(revision 3\); clients are served only by h1.*keeping h1 loses 1 write.*`holdfast disaster`/,
+      async remedy() {
+        assert.deepEqual(scene.aside(), []);
+        await scene.assertRefuses(h2);
+        const text = await keepDataOf(h2.directory);
+        assert.match(
+          text,
+          /h1, a leader that serves clients, is at revision 1\d{9}, with \d+ writes/,
+        );
+        assert.match(text, /accepted more writes before it stopped/);
+        assert.match(text, /revision +2\d{9} /);
       },
-    );
+    });
     await scene.whole(["/common", "/majority"]);
     assert.deepEqual(scene.aside(), ["h1", "h3"]);
   },
@@ -84,7 +83,7 @@ for (const [kept, end] of [
       await scene.put(others[0], "/majority");
       scene.start(intact);
       await prove(scene.operator(...others), "history-fork", {
-        says: /h1 \(revision 3\) with 1 write that the other side lacks/,
+        says: /h1 \(revision 3\).*keeping h2, h3 loses 1 write/,
         async remedy() {
           await scene.put(others[1], "/majority");
           assert.deepEqual(scene.aside(), []);

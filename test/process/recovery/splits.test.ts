@@ -120,7 +120,7 @@ inBothModes(
 );
 
 inBothModes(
-  "restore of one host: it serves once its cluster stops, and that returns → the majority serves, until the other side is chosen",
+  "restore of one host: it serves once its cluster stops, and that returns → it keeps serving, and the others wait",
   [],
   async (scene) => {
     const [h1, h2, h3] = scene.hosts;
@@ -131,12 +131,12 @@ inBothModes(
     await scene.put(h3, "/restored");
     scene.start(h1, h2);
     await scene
-      .operator(h3)
+      .operator(h1, h2)
       .until("the fence", ({ findings }) =>
-        findings.some(({ problem }) => problem.includes("the side of h1, h2 serves")),
+        findings.some(({ problem }) => problem.endsWith("clients are served only by h3")),
       );
-    await scene.assertRefuses(h3);
-    await scene.put(h1, "/majority");
+    await scene.assertRefuses(h1);
+    await scene.put(h3, "/restored");
     await keepDataOf(h3.directory);
     await scene.whole(["/common", "/restored"]);
   },

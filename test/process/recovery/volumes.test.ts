@@ -48,7 +48,7 @@ inBothModes(
     await h3.server.stop();
     scene.start(h1, h2, h3);
     await prove(scene.operator(h1, h2), "history-fork", {
-      says: /h3 \(revision \d+\) with 1 write that the other side lacks/,
+      says: /h3 \(revision \d+\).*keeping h1, h2 loses 1 write/,
       async remedy() {
         assert.deepEqual(scene.aside(), []);
         assert.match(await keepDataOf(h1.directory), /h3 is at .* 1 write that h1 lacks/);

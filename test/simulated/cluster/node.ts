@@ -94,6 +94,8 @@ export interface StartOptions {
   readonly detects?: boolean;
   /** A fleet agent runs the member, and restarts it once it has been replaced. */
   readonly agent?: { onReplaced(): void };
+  /** The supervisor of a member without an agent, which stops and restarts the member itself. */
+  readonly supervisor?: { onReplaced(): void; onRemoved(): void };
 }
 
 /** A point-in-time copy of a host's disk and stores. */
@@ -261,8 +263,10 @@ export class ClusterNode {
       forceNewCluster: options.forceNewCluster === true,
       witnessDirectory: this.witnessDirectory,
       acceptsRollback: options.acceptsRollback === true,
-      onReplaced: options.agent?.onReplaced ?? (() => void this.#reopen(process)),
+      onReplaced:
+        (options.agent ?? options.supervisor)?.onReplaced ?? (() => void this.#reopen(process)),
       ...(options.agent && { place: { runner: "process", isFleet: true } }),
+      ...(options.supervisor && { place: { runner: "process", isFleet: false } }),
       serverVersion: "3.7.1",
       progressIntervalMs: this.#context.progressIntervalMs,
       settings: options.detects === true ? { ...settings, rollbackProtection: "detect" } : settings,
@@ -280,6 +284,7 @@ export class ClusterNode {
       onRemoved: () => {
         this.wasRemoved = true;
         log(this.host, "info", "removed from the cluster");
+        if (options.supervisor !== undefined) return options.supervisor.onRemoved();
         process.after(1, () => this.#end());
       },
       startMode: async () => {

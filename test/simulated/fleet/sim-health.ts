@@ -57,15 +57,15 @@ async function reportsOf(world: World): Promise<Reports> {
   const reports = new Map<SimulatedHost, HostHealth>();
   for (const host of world.hosts) {
     const { name, node, agent } = host;
-    if (agent === undefined) continue;
-    const member = agent.report().member && node.member;
-    const findings = member ? agent.findings() : [];
+    if (!host.isUp) continue;
+    const member = host.facts()?.member && node.member;
+    const findings = member ? host.findings() : [];
     reports.set(host, {
       ...{ name, findings, findingsForUsers: findings, faults: member?.faults() ?? [] },
       ...{ settings: {}, unchangedSeconds: 0, encryptsBackups: false, revocations: "" },
-      place: { runner: "process", isFleet: true },
+      place: { runner: "process", isFleet: agent !== undefined },
       member: member && (readers.get(member) ?? readerOf(node, world)).current(),
-      agent: agent.healthState(),
+      agent: agent?.healthState(),
     });
   }
   return reports;
@@ -103,7 +103,7 @@ async function clusterReportAt(
         isReplica: member.replica.has(other),
         zone: hostAt(peerUrls)?.zone,
       })),
-    standbys: () => host.agent.standbys(),
+    standbys: () => host.agent?.standbys() ?? [],
     findingsOf: () => [],
     alarms: () =>
       member

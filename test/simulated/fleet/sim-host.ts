@@ -1,4 +1,4 @@
-/** One host of a simulated fleet: the shipped agent and member on a simulated disk and network. */
+/** One host of a simulated fleet: the shipped member, with or without the shipped agent. */
 import {
   Agent,
   type AgentSettings,
@@ -9,10 +9,16 @@ import {
 } from "#fleet";
 import { Prng } from "#base";
 import type { Disk, LogFields, Logger } from "#io";
+import type { HostFacts } from "#recovery";
+import type { Finding } from "#runbook";
+import type { FactsTransport, PeerDirectory } from "#supervisor";
+import { NotAnAgent } from "../../../src/cluster/fleet/ports.ts";
+import type { DisasterHost } from "../../../src/programs/server/recovery/serve-disaster.ts";
 import { JoinAddresses } from "../../../src/programs/server/agent/join-addresses.ts";
 import { SimulatedProcess } from "#fakes";
 import type { SimulatedCluster } from "../cluster/harness.ts";
 import { type ClusterNode, DATA, type NodeImage } from "../cluster/node.ts";
+import { PlainProcess } from "./sim-plain.ts";
 
 export interface World {
   readonly cluster: SimulatedCluster;
@@ -29,6 +35,8 @@ export interface World {
 
 const LATENCY_MS_MAX = 20;
 const DISK_MS_MAX = 30;
+/** How often a member dials the addresses in its member list. */
+const DIAL_MS = 100;
 const DNS_PERIOD_MS = 5_000;
 const DNS_LATE_MS_MAX = 8_000;
 
@@ -51,7 +59,10 @@ export class SimulatedHost {
   /** A change of the host ID takes effect at the next start. */
   hostId: string;
   node: ClusterNode;
+  /** A change takes effect at the next start. */
+  hasAgent = true;
   agent: Agent | undefined;
+  plain: PlainProcess | undefined;
   restarts = 0;
   readonly #world: World;
   #process: SimulatedProcess;
@@ -67,7 +78,24 @@ export class SimulatedHost {
   }
 
   get isUp(): boolean {
-    return this.agent !== undefined;
+    return (this.agent ?? this.plain) !== undefined;
+  }
+
+  /** What `holdfast disaster` reaches on this host. */
+  get control(): DisasterHost | undefined {
+    return this.agent ?? this.plain?.control;
+  }
+
+  facts(): HostFacts | undefined {
+    return this.#directory?.local?.report();
+  }
+
+  findings(): Finding[] {
+    return this.agent?.findings() ?? this.plain?.findings() ?? [];
+  }
+
+  get #directory(): PeerDirectory | undefined {
+    return (this.agent ?? this.plain)?.directory;
   }
 
   start(): void {
@@ -81,6 +109,18 @@ export class SimulatedHost {
       if (!process.hasEnded) world.breach(`${this.name} failed: ${error.stack}`);
     };
     this.#process = process;
+    process.every(DIAL_MS, () => this.#dial());
+    const facts: FactsTransport = (url, from) =>
+      this.#reach(url, (other) => {
+        const facts = other.#directory?.answer(from);
+        return facts && { facts, run: other.#directory?.run };
+      });
+    if (!this.hasAgent) {
+      const { electionTimeoutMs } = cluster.settings;
+      const parts = { node: this.node, process, disk, entropy, facts, logger: this.#logger() };
+      this.plain = new PlainProcess({ ...parts, electionTimeoutMs, fail });
+      return;
+    }
     const join = this.#joinAddresses(process, entropy);
     const agent = new Agent({
       settings: {
@@ -114,6 +154,7 @@ export class SimulatedHost {
         command: (url, command: FleetCommand) =>
           this.#call(url, (other) => other.command(command, false)),
       },
+      facts,
       listings: () => join.listings,
       disk,
       clock: process,
@@ -131,6 +172,19 @@ export class SimulatedHost {
     void prepare()
       .then(() => agent.start())
       .catch(fail);
+  }
+
+  /** Raft's requests show a host who calls it, even if they come from another cluster. */
+  #dial(): void {
+    const { member, peerUrls } = this.node;
+    if (member === undefined) return;
+    const urls = member.members().flatMap((row) => row.peerUrls);
+    const caller = { id: member.id, peerUrls, incarnation: member.incarnation };
+    for (const other of this.#world.hosts) {
+      const isDialed = other !== this && urls.includes(other.node.peerUrls[0]);
+      if (isDialed && this.#world.canReach(this.name, other.name))
+        other.#directory?.calledBy(caller);
+    }
   }
 
   /** In one start of four, DNS fails for the first seconds. */
@@ -159,6 +213,7 @@ export class SimulatedHost {
   crash(): void {
     this.#process.end();
     this.agent = undefined;
+    this.plain = undefined;
     this.node.crash();
   }
 
@@ -216,8 +271,14 @@ export class SimulatedHost {
     return { member, ended, close };
   }
 
+  #call<T>(url: string, handle: (agent: Agent) => T | Promise<T>): Promise<T> {
+    return this.#reach(url, ({ agent }) =>
+      agent ? handle(agent) : Promise.reject(new NotAnAgent(404)),
+    );
+  }
+
   /** A request and its response are each delayed. Reports are immutable, so they are not copied. */
-  async #call<T>(url: string, handle: (agent: Agent) => T | Promise<T>): Promise<T> {
+  async #reach<T>(url: string, handle: (host: SimulatedHost) => T | Promise<T>): Promise<T> {
     const world = this.#world;
     const process = this.#process;
     const roundTripMs = world.cluster.network.roundTripMs?.(this.name, new URL(url).hostname) ?? 0;
@@ -229,8 +290,8 @@ export class SimulatedHost {
     };
     await latency();
     const target = world.hosts.find(({ node }) => node.peerUrls.includes(url));
-    if (target?.agent === undefined || !world.canReach(this.name, target.name)) return timeOut();
-    const response = await handle(target.agent);
+    if (target?.isUp !== true || !world.canReach(this.name, target.name)) return timeOut();
+    const response = await handle(target);
     await latency();
     return world.canReach(target.name, this.name) ? response : timeOut();
   }

@@ -7,6 +7,7 @@
  *   replicas     the same with voter zones, replicas and switchovers
  *   hardware     only crashes, partitions, moves, and wipes and rollbacks of one disk
  *   forks        a rollback, a copy or a recovery forks the timeline, and an operator chooses
+ *   mistakes     an operator restores or recovers wrongly, with agents, without, and with both
  *   incidents    one mishap, or planned work, as `holdfast health` reports it
  *   pause        a switchover without faults
  *   switchover   one fault at one step of a switchover
@@ -15,6 +16,7 @@
 import type { SimulatedCluster } from "../cluster/harness.ts";
 import { ForkingFleet } from "./sim-forks.ts";
 import { WatchedFleet } from "./sim-incidents.ts";
+import { MistakenCluster } from "./sim-mistakes.ts";
 import { interruptSwitchover, loseSite, measureSwitchover } from "./sim-procedures.ts";
 import { TwoSites } from "./sim-sites.ts";
 import { SimulatedFleet } from "./sim-world.ts";
@@ -43,6 +45,10 @@ function begin(seed: number): [SimulatedCluster, Promise<void>] {
   if (kind === "forks") {
     const fleet = new ForkingFleet(seed);
     return [fleet.cluster, fleet.run().then(add)];
+  }
+  if (kind === "mistakes") {
+    const world = new MistakenCluster(seed);
+    return [world.cluster, world.run().then(add)];
   }
   if (kind === "incidents") {
     const fleet = new WatchedFleet(seed);

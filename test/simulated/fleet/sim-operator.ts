@@ -1,8 +1,9 @@
 /** The operator of a simulated fleet, who runs `holdfast disaster` and notes what it printed. */
 import assert from "node:assert/strict";
-import type { Agent } from "#fleet";
 import { sleep } from "#io";
 import { checkDisaster, type DisasterPlan, forkFindings, untilOthersStop } from "#recovery";
+import { FleetRefusal } from "../../../src/cluster/fleet/plan/commands.ts";
+import type { DisasterHost } from "../../../src/programs/server/recovery/serve-disaster.ts";
 import { recover } from "./sim-disaster.ts";
 import { keysOnDisk } from "./sim-disk-keys.ts";
 import type { SimulatedHost, World } from "./sim-host.ts";
@@ -70,11 +71,11 @@ export class Operator {
    */
   async disaster(hosts: readonly SimulatedHost[]): Promise<SimulatedHost | undefined> {
     for (const host of hosts) {
-      const { agent } = host;
-      const plan = agent && (await this.#round(host, agent, ["recover", "keep"]));
-      if (agent === undefined || plan === undefined) continue;
+      const { control } = host;
+      const plan = control && (await this.#round(host, control, ["recover", "keep"]));
+      if (control === undefined || plan === undefined) continue;
       this.commands.push(plan.kind);
-      if (plan.isContested) await this.#round(host, agent, ["keep"]);
+      if (plan.isContested) await this.#round(host, control, ["keep"]);
       return host;
     }
     return undefined;
@@ -83,23 +84,27 @@ export class Operator {
   /** One question. Returns the plan if it was carried out. */
   async #round(
     host: SimulatedHost,
-    agent: Agent,
+    control: DisasterHost,
     kinds: readonly DisasterPlan["kind"][],
   ): Promise<DisasterPlan | undefined> {
     const { cluster } = this.#world;
-    const reports = await cluster.settled(agent.freshHosts());
+    const reports = await cluster.settled(control.freshHosts());
     const { text, refusal, plan } = checkDisaster(reports, host.node.process.wallMs());
     cluster.note(`operator: disaster on ${host.name}: ${JSON.stringify(refusal ?? text)}`);
     if (plan === undefined || !kinds.includes(plan.kind)) return undefined;
     await this.#read(text, host);
     await cluster.run(cluster.prng.below(ANSWER_MS_MAX));
-    await cluster.settled(
-      plan.kind === "keep"
-        ? agent.keep(plan)
-        : recover(agent, host.node, plan, cluster.invariants.mayFork),
-    );
+    try {
+      await cluster.settled(
+        plan.kind === "keep" ? control.keep(plan) : recover(host, plan, cluster.invariants.mayFork),
+      );
+    } catch (error) {
+      // An agent whose leader has none sends the operator there.
+      if (error instanceof FleetRefusal) return undefined;
+      throw error;
+    }
     const pause = () => sleep(cluster.time, cluster.settings.electionTimeoutMs);
-    if (plan.isContested) await cluster.settled(untilOthersStop(agent, pause));
+    if (plan.isContested) await cluster.settled(untilOthersStop(control, pause));
     return plan;
   }
 

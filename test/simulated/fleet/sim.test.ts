@@ -6,6 +6,7 @@ import { randomRuns } from "../../support/harness/long-suite.ts";
 import { run } from "../../support/harness/process.ts";
 import { MISHAPS } from "./sim-forks.ts";
 import { INCIDENTS } from "./sim-incidents.ts";
+import { KINDS, MISTAKES } from "./sim-mistakes.ts";
 import { STEPS } from "./sim-procedures.ts";
 import { FAULTS } from "./sim-world.ts";
 
@@ -41,6 +42,13 @@ test("fleet simulation: rollbacks, copies and recoveries fork the timeline → o
       outcomes.some((outcome) => outcome.endsWith(command)),
       outcomes.join(),
     );
+});
+
+test("fleet simulation: an operator's mistakes, with agents, without and with both → who serves keeps serving, and one step ends the split", async () => {
+  const pairs = KINDS.flatMap((kind) => MISTAKES.map((mistake) => `${kind}: ${mistake}`));
+  const outcomes = await simulate("mistakes", 0, randomRuns(pairs.length, 900));
+  const seen = new Set(outcomes.map((outcome) => outcome.replace(/: \w+$/, "")));
+  assert.deepEqual(seen, new Set(pairs));
 });
 
 test("fleet simulation: a switchover between sites 40 ms apart → writes pause for less than a second", async (t) => {

@@ -135,7 +135,7 @@ const SIMULATED_STAGES: readonly Stage[] = [
     command: `test/simulated/sim/main.ts --disk-loss --seed ${seed} --runs ${runs} --quiet`,
     ...SIMULATION,
   },
-  ...["faults", "hardware", "forks", "disaster"].map((kind) => ({
+  ...["faults", "hardware", "forks", "mistakes", "disaster"].map((kind) => ({
     name: kind === "faults" ? "fleet" : `fleet-${kind}`,
     command: `test/simulated/fleet/sim-main.ts ${seed} ${runs} ${kind}`,
     summary: /^seed /,

@@ -1,22 +1,19 @@
 /**
- * Decides an agent's next step. The #recovery module checks the host's data first, and its verdict
- * takes precedence. Pure.
+ * Decides an agent's next step, once its supervisor has found that the host may use its data. Pure.
  */
 import {
   type ClusterRef,
   copyText,
+  givesWayTo,
   hasAddress,
+  type HostFacts,
   isLeader,
   isSameCluster,
   leaderAmong,
   type MemberRow,
   namesOf,
   sharesUrl,
-  succeeds,
   successorOf,
-  type DataVerdict,
-  verdictOn,
-  withoutForks,
 } from "#recovery";
 import { hasSameUrls, type HostReport } from "../report.ts";
 import { type BootstrapDecision, decideBootstrap, type BootstrapVote } from "./bootstrap.ts";
@@ -40,30 +37,12 @@ export type HostDecision =
       readonly keptMinorVersion?: number;
     };
 
-export type HostStep = HostDecision | Exclude<DataVerdict, { kind: "run" }>;
-
-/**
- * Returns the host's next step. The host's data is checked first, and any verdict other than "run"
- * becomes the step. Otherwise `propose` chooses the step, from the reports of the hosts that have
- * not forked from this host.
- */
-export function nextStep(
-  self: HostReport,
-  others: readonly HostReport[],
-  propose: (others: readonly HostReport[]) => HostDecision,
-  isQuarantined = false,
-): HostStep {
-  const verdict = verdictOn([self, ...others]);
-  // A quarantined member is removed as part of its own repair, and then stops by itself.
-  if (verdict.kind === "stop-removed" && isQuarantined) return { kind: "none" };
-  return verdict.kind === "run" ? propose(withoutForks(self, others)) : verdict;
-}
-
 /**
  * Decides what this host does next, such as resuming its member, joining a cluster or waiting.
  *
  * `memberUrls` are the members' peer URLs from when this standby's cluster last had a leader.
  * `holders` are the hosts last seen with data, tracked while this host has no cluster.
+ * `plain` are the hosts without an agent.
  */
 export function decideHost(
   self: HostReport,
@@ -71,10 +50,11 @@ export function decideHost(
   bootstrapVote: BootstrapVote | undefined,
   memberUrls: readonly string[] = [],
   holders: readonly HostReport[] = [],
+  plain: readonly HostFacts[] = [],
 ): HostDecision {
   const own = others.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
   const leader = leaderAmong([self, ...own])?.member;
-  const successor = successorOf(self, others);
+  const successor = successorOf(self, [...others, ...plain]);
   if (successor !== undefined) return { kind: "enter", cluster: successor };
   if (self.originalAt !== undefined)
     return { kind: "wait", reason: copyText(self, self.originalAt) };
@@ -85,7 +65,7 @@ export function decideHost(
   if (self.member !== undefined) return { kind: "none" };
   if (leader === undefined) {
     if (isBeingRestored(self.cluster, memberUrls, others)) return { kind: "forget" };
-    return { kind: "wait", reason: leaderless(self.cluster, own) };
+    return { kind: "wait", reason: leaderless(self.cluster, own, plain) };
   }
   const row = leader.members.find(({ peerUrls }) => hasSameUrls(peerUrls, self.peerUrls));
   if (row?.isLearner !== true || leader.record?.invited?.ticket !== self.ticket) {
@@ -125,7 +105,10 @@ function findCluster(
   holders: readonly HostReport[],
 ): HostDecision {
   const leaders = others.filter(
-    (host) => isLeader(host) && !others.some((other) => succeeds(other, host.cluster)),
+    (host) =>
+      isLeader(host) &&
+      host.member?.isFenced !== true &&
+      !others.some((other) => givesWayTo(host, other, others)),
   );
   const cluster = leaders[0]?.cluster;
   if (cluster === undefined) {
@@ -162,8 +145,19 @@ function isBeingRestored(
   );
 }
 
-function leaderless({ id }: ClusterRef, own: readonly HostReport[]): string {
-  if (own.some(({ hasData }) => hasData)) return `cluster ${id} has no leader`;
+function leaderless(
+  cluster: ClusterRef,
+  own: readonly HostReport[],
+  plain: readonly HostFacts[],
+): string {
+  const { id } = cluster;
+  const leader = leaderAmong(plain.filter((host) => isSameCluster(host.cluster, cluster)));
+  if (leader !== undefined)
+    return (
+      `the leader, ${leader.name}, has no agent; restart it as "holdfast agent", so that it adds ` +
+      "this host"
+    );
+  if (own.some(({ hasData }) => hasData)) return `no host that responds leads cluster ${id}`;
   return (
     `no member of cluster ${id} responds; if all are lost for good, stop this agent and remove ` +
     "agent.json from its data directory, so that it can join another cluster"

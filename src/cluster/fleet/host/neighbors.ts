@@ -57,7 +57,7 @@ export class Neighbors {
 
   learn(url: string): void {
     if (this.#learned.has(url) || this.#learned.size >= LEARNED_MAX) return;
-    if (this.#mayAsk(url)) this.#learned.set(url, this.#options.clock.monotonicMs());
+    if (this.mayAsk(url)) this.#learned.set(url, this.#options.clock.monotonicMs());
   }
 
   /**
@@ -68,7 +68,7 @@ export class Neighbors {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [url, atMs] of this.#learned)
       if (nowMs - atMs > FORGET_MS) this.#learned.delete(url);
-    const wanted = new Set([...urls, ...this.#learned.keys()].filter((url) => this.#mayAsk(url)));
+    const wanted = new Set([...urls, ...this.#learned.keys()].filter((url) => this.mayAsk(url)));
     for (const byUrl of [this.#failures, this.#logged, this.#responders])
       for (const url of byUrl.keys()) if (!wanted.has(url)) byUrl.delete(url);
     const reports = this.reports();
@@ -100,7 +100,7 @@ export class Neighbors {
         logger.debug("no agent at a former peer URL", { url, error: toError(error).message });
       }
     };
-    await Promise.all(urls.filter((url) => this.#mayAsk(url)).map(ask));
+    await Promise.all(urls.filter((url) => this.mayAsk(url)).map(ask));
     return new Map([...found].sort(([a], [b]) => compareKeys(a, b)));
   }
 
@@ -138,6 +138,12 @@ export class Neighbors {
     return [...this.#failures].flatMap(([url, error]) => (error instanceof NotAnAgent ? url : []));
   }
 
+  /** Why the last request to `url` failed, unless a server without an agent answered it. */
+  errorAt(url: string): string | undefined {
+    const error = this.#failures.get(url);
+    return error instanceof NotAnAgent ? undefined : error?.message;
+  }
+
   /** When a host's report was requested (monotonic clock). Undefined for this host's own report. */
   askedMs({ peerUrls: [key = ""] }: HostReport): number | undefined {
     return this.#reports.get(key)?.askedMs;
@@ -147,7 +153,7 @@ export class Neighbors {
    * Whether `url` may be polled. False for this host's URLs, and for a non-TLS URL if all of this
    * host's URLs use TLS.
    */
-  #mayAsk(url: string): boolean {
+  mayAsk(url: string): boolean {
     const { peerUrls, isAlwaysTls = false } = this.#options;
     const isSecured = isTlsUrl(url) || (isAlwaysTls && url.startsWith("http:"));
     return !peerUrls.includes(url) && (isSecured || !peerUrls.every(isTlsUrl));
@@ -160,7 +166,7 @@ export class Neighbors {
       const report = await fetch(url, withLineage);
       this.#responders.set(url, { boot: report.boot, askedMs });
       if (report.boot === boot) return;
-      if (!report.peerUrls.every((other) => this.#mayAsk(other))) {
+      if (!report.peerUrls.every((other) => this.mayAsk(other))) {
         throw new Error(
           `it advertises ${report.peerUrls.join(",")}: this host's own URL, or one without TLS`,
         );

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { dataStep, withoutForks } from "#recovery";
 import {
   rows,
   stopped,
@@ -9,16 +10,17 @@ import {
 } from "../../../../test/support/fixtures/fleet-reports.ts";
 import { chosenOver, lineageOf } from "../../../../test/support/fixtures/lineage.ts";
 import type { HostReport } from "../report.ts";
-import { decideHost, nextStep } from "./decide.ts";
+import { decideHost } from "./decide.ts";
 
 const [EARLY, LATE, FORKED] = [lineageOf("a:5"), lineageOf("a:9"), lineageOf("a:5 b:7")];
 const OMITTED = { lineage: undefined, omitsLineage: true };
 
 function step(self: HostReport, ...others: HostReport[]): string {
-  return nextStep(self, others, (side) => decideHost(self, side, undefined)).kind;
+  const { kind } = dataStep([self, ...others]);
+  return kind === "run" ? decideHost(self, withoutForks(self, others), undefined).kind : kind;
 }
 
-test("nextStep: the cluster was replaced → stops, and leaves only once its whole log is covered", () => {
+test("an agent's step: the cluster was replaced → stops, and leaves only once its whole log is covered", () => {
   const [lacking, discarding] = [
     successor("c", chosenOver(EARLY)),
     successor("c", chosenOver(EARLY, LATE)),
@@ -33,16 +35,18 @@ test("nextStep: the cluster was replaced → stops, and leaves only once its who
   assert.equal(step(held, discarding), "leave");
 });
 
-test("nextStep: the successor has no leader → stops all the same, and keeps its data", () => {
+test("an agent's step: the successor has no leader → stops all the same, and keeps its data", () => {
   const leader = successor("c", chosenOver(EARLY));
   const alone = { ...leader, member: { ...leader.member!, leader: undefined } };
   assert.equal(step(stopped(voter("a", EARLY)), alone), "set-replaced");
   const held = stopped(voter("a", EARLY), { replacedBy: alone.cluster });
-  assert.equal(step(held, alone, voter("b", EARLY, { leader: "b" })), "wait");
+  assert.equal(step(held, alone, voter("b", EARLY)), "wait");
+  const serving = voter("b", EARLY, { leader: "b", isIncumbent: true });
+  assert.equal(step(held, alone, serving), "set-replaced", "it returns to a cluster that serves");
   assert.equal(step(held, leader), "leave");
 });
 
-test("nextStep: a removal → counts only from a side that has the member's writes", () => {
+test("an agent's step: a removal → counts only from a side that has the member's writes", () => {
   const removal = { leader: "a", members: rows("abd"), removed: ["c"] };
   const steps = [EARLY, FORKED, LATE].map((one) =>
     step(voter("c", LATE), voter("a", one, removal)),
@@ -50,20 +54,20 @@ test("nextStep: a removal → counts only from a side that has the member's writ
   assert.deepEqual(steps, ["none", "none", "stop-removed"]);
 });
 
-test("nextStep: a quarantined member is removed → its own repair stops it", () => {
+test("an agent's step: a quarantined member is removed → its own repair stops it", () => {
   const leader = voter("a", LATE, { leader: "a", members: rows("abd"), removed: ["c"] });
   const kindIf = (isQuarantined: boolean): string =>
-    nextStep(voter("c", LATE), [leader], () => ({ kind: "none" }), isQuarantined).kind;
+    dataStep([voter("c", LATE), leader], isQuarantined).kind;
   assert.deepEqual([kindIf(false), kindIf(true)], ["stop-removed", "none"]);
 });
 
-test("nextStep: the removal was rolled back → leaves for a leader that has its writes", () => {
+test("an agent's step: the removal was rolled back → leaves for a leader that has its writes", () => {
   const removed = stopped(voter("c", LATE), { isRemoved: true });
   assert.equal(step(removed, voter("a", LATE, { leader: "a" })), "leave");
   assert.equal(step(removed, voter("a", EARLY, { leader: "a" })), "wait");
 });
 
-test("nextStep: the member's addition was rolled back → stops once the leader has gone on", () => {
+test("an agent's step: the member's addition was rolled back → stops once the leader has gone on", () => {
   const added = voter("d", EARLY, { members: rows("abd") });
   assert.equal(step(added, voter("a", EARLY, { leader: "a" })), "none");
   const leader = voter("a", FORKED, { leader: "a" });
@@ -73,13 +77,13 @@ test("nextStep: the member's addition was rolled back → stops once the leader 
   assert.equal(step(voter("d", EARLY, { members }), leader), "none", "it is still joining");
 });
 
-test("nextStep: a copy serves → stops only for an original that has its writes", () => {
+test("an agent's step: a copy serves → stops only for an original that has its writes", () => {
   const copy = voter("x", LATE, { id: "a", leader: "a" });
   assert.equal(step(copy, stopped(voter("a", LATE))), "suspend");
   assert.equal(step(copy, stopped(voter("a", EARLY))), "none");
 });
 
-test("nextStep: a copy without a leader has a higher index → it stops, and not the original", () => {
+test("an agent's step: a copy without a leader has a higher index → it stops, and not the original", () => {
   const members = rows("abc").map((row) =>
     row.id === "a" ? { ...row, peerUrls: urlsOf("x") } : row,
   );
@@ -88,11 +92,11 @@ test("nextStep: a copy without a leader has a higher index → it stops, and not
   assert.equal(step(copy, voter("a", LATE, { leader: "b" })), "suspend");
 });
 
-test("nextStep: a removed member is ahead of a report → asks an operator only if that is the leader's", () => {
+test("an agent's step: a removed member is ahead of a report → asks an operator only if that is the leader's", () => {
   const removed = stopped(voter("c", LATE), { isRemoved: true });
   const reasonUnder = (leader: string) => {
     const remaining = voter("a", EARLY, { leader, members: rows("abd"), removed: ["c"] });
-    return nextStep(removed, [remaining], () => ({ kind: "resume" })).reason;
+    return dataStep([removed, remaining]).reason;
   };
   assert.match(reasonUnder("c"), /until another host shows/);
   assert.match(reasonUnder("a"), /holdfast disaster/);

@@ -109,7 +109,8 @@ export class HostStorage {
     const known = await readPeers(this.#disk, pathsOf(this.#root));
     if (known === undefined) return undefined;
     const { peerUrls = [] } = known.members.find(({ id }) => id === known.id) ?? {};
-    return { memberId: formatId(known.id), peerUrls };
+    const memberUrls = known.members.flatMap((row) => row.peerUrls.slice(0, 1));
+    return { memberId: formatId(known.id), peerUrls, memberUrls };
   }
 
   save(state: HostState): Promise<void> {

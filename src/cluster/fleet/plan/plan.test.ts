@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkDisaster } from "#recovery";
+import { checkDisaster, dataStep, withoutForks } from "#recovery";
 import {
   CLUSTER,
   host,
@@ -9,7 +9,7 @@ import {
   urlsOf,
 } from "../../../../test/support/fixtures/fleet-reports.ts";
 import { next, view } from "../../../../test/support/fixtures/fleet-view.ts";
-import { decideHost, nextStep } from "../host/decide.ts";
+import { decideHost } from "../host/decide.ts";
 import { publicStatus, withRealId } from "../public-status.ts";
 import {
   type FleetRecord,
@@ -267,9 +267,10 @@ test("clones: of two hosts with one member's data, the one at the listed address
     [stopped("x", "x"), [running("a", "a", "a")], "wait"],
   ];
   assert.deepEqual(
-    cases.map(
-      ([self, others]) => nextStep(self, others, (side) => decideHost(self, side, undefined)).kind,
-    ),
+    cases.map(([self, others]) => {
+      const { kind } = dataStep([self, ...others]);
+      return kind === "run" ? decideHost(self, withoutForks(self, others), undefined).kind : kind;
+    }),
     cases.map(([, , expected]) => expected),
   );
 });

@@ -2,42 +2,24 @@
  * Lets `holdfast disaster` inspect, stop and restart a member that runs without a fleet agent. The
  * object that it returns stays valid when the member restarts within this process.
  */
-import { systemClock, systemTimers } from "#host";
-import { waitAtMost } from "#io";
-import { promised } from "#member";
+import type { Clock } from "#io";
 import { choiceOf } from "#recovery";
-import type { RecoveryMonitor } from "./monitor.ts";
+import type { MemberRun, RestartingMember } from "#supervisor";
 import type { DisasterHost } from "./serve-disaster.ts";
 
-export function memberHost(
-  monitor: () => RecoveryMonitor,
-  withMemberStopped: DisasterHost["withMemberStopped"],
-  electionTimeoutMs: number,
-): DisasterHost {
+export function memberHost(member: RestartingMember<MemberRun>, clock: Clock): DisasterHost {
   return {
-    withMemberStopped,
-    report: () => monitor().report(),
-    freshHosts: async () => {
-      const peerUrls = await monitor().peerUrls();
-      await monitor().refresh();
-      // Wait until this member has applied the latest writes. Otherwise a follower would see writes
-      // on its peers that it lacks, and conclude that the cluster has forked.
-      const caughtUp =
-        monitor().report().member?.leader &&
-        promised<void>((waiter) => monitor().member.readIndex(waiter));
-      await waitAtMost(systemTimers, electionTimeoutMs, Promise.allSettled([caughtUp]));
-      const [self, ...others] = monitor().hosts();
-      return [{ ...self, peerUrls }, ...others];
-    },
+    withMemberStopped: (work) => member.withMemberStopped(work),
+    report: () => member.host.report(),
+    freshHosts: () => member.host.freshHosts(),
+    errorAt: (url) => member.host.errorAt(url),
     keep: async (plan) => {
       // Store which side of the fork the operator chose to keep. The choice goes into the
       // replicated fleet record, even in a cluster that has no fleet agents.
       const { LocalMember } = await import("#fleet");
-      await new LocalMember(monitor().member).choose(
-        choiceOf(monitor().report(), plan),
-        systemClock.wallMs(),
-      );
-      await monitor().refresh();
+      const { host } = member;
+      await new LocalMember(host.member).choose(choiceOf(host.report(), plan), clock.wallMs());
+      await member.host.refresh();
     },
   };
 }

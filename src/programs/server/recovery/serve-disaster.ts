@@ -38,6 +38,8 @@ const CHOSEN_TOO =
 export interface DisasterHost {
   report(): HostFacts;
   freshHosts(): Promise<Hosts>;
+  /** Why the last request to a peer URL failed, if it did. */
+  errorAt(url: string): string | undefined;
   /** Commits the operator's decision to keep this host's timeline, which must have a leader. */
   keep(plan: DisasterPlan): Promise<void>;
   withMemberStopped<T>(work: () => Promise<T>): Promise<T>;
@@ -63,7 +65,10 @@ export function serveDisaster(options: DisasterOptions): ReturnType<typeof serve
     check: async () => {
       const backups = await backupsOrError(options);
       const check = checkDisaster(await host.freshHosts(), systemClock.wallMs(), backups);
-      const notes = check.plan?.kind === "recover" ? (options.zones?.().notes ?? []) : [];
+      const notes =
+        check.plan?.kind === "recover"
+          ? [...silences(host), ...(options.zones?.().notes ?? [])]
+          : [];
       return { ...check, text: check.text + notes.map((note) => `${note}\n`).join("") };
     },
     carryOut: async (plan) => {
@@ -85,6 +90,14 @@ export function serveDisaster(options: DisasterOptions): ReturnType<typeof serve
       if (hasGivenWay(before, host.report())) throw new Error(CHOSEN_TOO);
       return text;
     },
+  });
+}
+
+/** What asking the other members has failed with. An expired certificate is no lost host. */
+function silences(host: DisasterHost): string[] {
+  return (host.report().member?.members ?? []).flatMap(({ id, name, peerUrls: [url = ""] }) => {
+    const error = host.errorAt(url);
+    return error === undefined ? [] : `${name || id} does not respond at ${url} (${error}).`;
   });
 }
 

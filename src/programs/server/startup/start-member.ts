@@ -25,6 +25,7 @@ import {
   untilStarted,
 } from "#member";
 import type { StartMode } from "#recovery";
+import { factsRoutes, type PeerDirectory, type PlainHost, ReplacedFile } from "#supervisor";
 import { ThreadMonitor } from "#thread";
 import {
   checkInitialCluster,
@@ -44,9 +45,7 @@ import { bindPeerPorts, type PeerPorts } from "../listeners/peer-ports.ts";
 import { announce } from "../process/announcement.ts";
 import { openAuthSettings } from "../config/auth-settings.ts";
 import { type ApiExtension, serveClientApi } from "../listeners/client-api.ts";
-import { RecoveryMonitor } from "../recovery/monitor.ts";
-import { PeerFacts } from "../recovery/peer-facts.ts";
-import { ReplacedFile } from "../recovery/replaced-file.ts";
+import { openDirectory, openPlainHost } from "../recovery/plain-host.ts";
 import { refuseRunningMember } from "./duplicate-member.ts";
 import { recordEarlyCallers } from "./early-callers.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
@@ -95,7 +94,7 @@ type Ending = "removed" | "replaced" | Error;
 export interface StartedMember extends Omit<RunningMember, "failed"> {
   readonly member: RaftMember;
   /** Watches for forks and recoveries. Undefined under an agent, which does that itself. */
-  readonly recovery: RecoveryMonitor | undefined;
+  readonly recovery: PlainHost | undefined;
   readonly clientTls: ClientPorts["tls"];
   readonly ended: Promise<Ending>;
 }
@@ -131,7 +130,7 @@ async function attempt(
     await prepareDirectories(starting, parts);
     prepared = await restoreIfDue(starting);
   });
-  const { peerPorts, peerFacts: peers } = await openPeerPorts(starting, supervisor);
+  const { peerPorts, directory } = await openPeerPorts(starting, supervisor);
   parts.atClose("last", () => peerPorts.close());
   const callers = recordEarlyCallers(peerPorts);
   const config = await adoptEtcdData(prepared, peerPorts, logger);
@@ -158,7 +157,7 @@ async function attempt(
     onReplaced: () => end("replaced"),
     onRemoved: () => end("removed"),
   });
-  const replaced = peers && (await ReplacedFile.open(hostDisk, config));
+  const replaced = directory && (await ReplacedFile.open(hostDisk, config));
   const outcome = await openMember({ ...options, auth }, previous);
   if (outcome.kind !== "started") return parts.close().then(() => outcome);
 
@@ -167,7 +166,7 @@ async function attempt(
   const leftMs = closeInTime(member, parts);
   const running = { ...bound, member, peers: network.peers };
   const recovery =
-    peers && replaced && new RecoveryMonitor({ config, member, peers, replaced, logger, end });
+    directory && replaced && openPlainHost(config, { member, directory, replaced, logger, end });
   const services = startFeatures(running, health);
   if (mustAsk) void fetchFirstRevocations(running, health).then(admitClients);
   if (recovery !== undefined) await startRecovery(recovery, parts);
@@ -202,17 +201,17 @@ async function untilServing(member: RaftMember, serve: () => void): Promise<void
 async function openPeerPorts(
   { config, logger }: Starting,
   supervisor: SupervisingAgent | undefined,
-): Promise<{ peerPorts: PeerPorts; peerFacts?: PeerFacts }> {
+): Promise<{ peerPorts: PeerPorts; directory?: PeerDirectory }> {
   if (supervisor !== undefined) return { peerPorts: supervisor.sharePeerPorts() };
   const ports = await bindPeerPorts(config, logger);
-  const peerFacts = new PeerFacts(ports.http, config, config.flags["election-timeout"], logger);
+  const directory = openDirectory(ports.http, config, logger);
   return {
-    peerPorts: { ...ports, open: (handle) => ports.open(peerFacts.routes(handle)) },
-    peerFacts,
+    peerPorts: { ...ports, open: (handle) => ports.open(factsRoutes(directory, handle)) },
+    directory,
   };
 }
 
-function startRecovery(recovery: RecoveryMonitor, parts: Parts): Promise<void> {
+function startRecovery(recovery: PlainHost, parts: Parts): Promise<void> {
   parts.add({
     service: undefined,
     close: { stage: "serving", run: () => recovery.close() },
@@ -245,7 +244,7 @@ async function stopServing(member: RaftMember, ports: ClientPorts, waitMs: numbe
  */
 async function unlessAddedAgain(
   ended: Promise<Ending>,
-  recovery: RecoveryMonitor,
+  recovery: PlainHost,
   options: Parameters<typeof takeNewRegistration>[1],
   parts: Parts,
 ): Promise<Ending> {

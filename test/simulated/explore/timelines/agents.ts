@@ -1,12 +1,21 @@
-/** Carries out what the shipped `nextStep` tells an agent, as src/cluster/fleet/agent.ts does. */
+/** Applies the steps that the shipped `dataStep` and `decideHost` choose to a host of the model. */
 import { permitWithoutData } from "#lineage";
-import { isLeader, isUnlisted, nextSeatStep, succeeds, verdictOn } from "#recovery";
-import { decideHost, type HostStep, nextStep } from "../../../../src/cluster/fleet/host/decide.ts";
+import {
+  type DataStep,
+  dataStep,
+  hasAgent,
+  isLeader,
+  nextSeatStep,
+  succeeds,
+  withoutForks,
+} from "#recovery";
+import { decideHost, type HostDecision } from "../../../../src/cluster/fleet/host/decide.ts";
 import type { HostReport } from "../../../../src/cluster/fleet/report.ts";
 import { isOneCluster, newCluster } from "./log.ts";
 import { checkLeaving, checkStop, removedBy } from "./promises.ts";
 import { isRunning, quorumOf, type Sight, sightOf } from "./raft.ts";
 import { hostReport, hostReports, otherHosts, responds } from "./reports.ts";
+import { checkGivingWay } from "./rules.ts";
 import {
   changed,
   emptied,
@@ -20,12 +29,38 @@ import {
 
 type Reports = readonly [HostReport, ...HostReport[]];
 
-function stepOf({ release, bootstrapVote }: Host, [self, ...others]: Reports): HostStep {
-  if (release === "current")
-    return nextStep(self, others, (side) => decideHost(self, side, bootstrapVote));
-  // 0.5.0 knew no successor without a leader and no fence, and moved data aside at once.
+type HostStep = DataStep | HostDecision;
+
+function shippedStep({ hasAgent: isAgent, bootstrapVote, data }: Host, reports: Reports): HostStep {
+  const [self, ...others] = reports;
+  const step = dataStep(isAgent ? reports : withSeat(reports));
+  if (step.kind !== "run") return step;
+  // The model stops a member that is replaced. Without an agent, the real one is only fenced.
+  if (!isAgent) return data?.state === "stopped" ? { kind: "resume" } : step;
+  const side = withoutForks(self, others).filter(hasAgent);
+  const plain = others.filter((other) => !hasAgent(other));
+  return decideHost(self, side, bootstrapVote, [], [], plain);
+}
+
+/** The reports once a leader has added the learner that `nextSeatStep` asks for, if any. */
+function withSeat([self, ...others]: Reports): Reports {
+  const { peerUrls } = self;
+  const seat = { id: "5ea7", name: "", peerUrls, clientUrls: [], isLearner: true };
+  const seated = (other: HostReport): HostReport =>
+    other.member && nextSeatStep([other, self])
+      ? { ...other, member: { ...other.member, members: [...other.member.members, seat] } }
+      : other;
+  return [self, ...others.map(seated)];
+}
+
+function stepOf(host: Host, [self, ...others]: Reports): HostStep {
+  if (host.release === "current") return shippedStep(host, [self, ...others]);
+  // 0.5.0 gave way to any successor with a leader, knew no fence, and moved data aside at once.
   const known = others.filter((other) => isLeader(other) || !succeeds(other, self.cluster));
-  const step = nextStep(self, known, (side) => decideHost(self, side, bootstrapVote));
+  const step =
+    known.some((other) => succeeds(other, self.cluster)) && self.hasData
+      ? ({ kind: "set-replaced" } as const)
+      : shippedStep(host, [self, ...known]);
   const leave = { kind: "leave", permit: permitWithoutData(), successor: undefined } as const;
   if (step.kind === "stop-removed" || self.isRemoved) return { ...leave, reason: "removed" };
   if (step.kind === "fence") return { kind: "none" };
@@ -36,22 +71,13 @@ function withoutLineage(report: HostReport): HostReport {
   return report.lineage ? { ...report, lineage: undefined, omitsLineage: true } : report;
 }
 
-export function agentMoves(sight: Sight, host: Host, reports = hostReports(sight, host)): Move[] {
-  const step = stepOf(host, reports);
-  if (step.kind === "inspect") return agentMoves(sight, host);
-  return hasData(host) ? withData(sight, host, step) : whileEmpty(sight, host, step);
-}
-
-/** The same verdicts, as src/programs/server/recovery/monitor.ts carries them out. */
-export function monitorMoves(sight: Sight, host: Holder): Move[] {
-  if (host.release !== "current" || !responds(host)) return [];
-  const reports = hostReports(sight, host);
-  const verdict = verdictOn(reports);
-  if (verdict.kind === "run" && !isRunning(host)) return withData(sight, host, { kind: "resume" });
-  if (verdict.kind === "stop-removed" && isUnlisted(reports)) return withData(sight, host, verdict);
-  const getsSeat =
-    verdict.kind === "leave" && verdict.successor && nextSeatStep([verdict.successor, reports[0]]);
-  return verdict.kind === "set-replaced" || getsSeat ? withData(sight, host, verdict) : [];
+export function hostMoves(sight: Sight, host: Host, given?: Reports): Move[] {
+  if (!host.hasAgent && (host.release !== "current" || !responds(host))) return [];
+  const step = stepOf(host, given ?? hostReports(sight, host));
+  if (step.kind === "inspect") return hostMoves(sight, host);
+  return hasData(host)
+    ? withData(sight, host, step, given === undefined)
+    : whileEmpty(sight, host, step);
 }
 
 /** The agent's first step after a crash, when it has not read its lineage yet. */
@@ -60,7 +86,7 @@ export function restartMoves({ hosts }: Sight, host: Holder): Move[] {
   const stopped = changed(host, { state: "stopped" });
   const sight = sightOf(replaced(hosts, [stopped]));
   const [self, ...others] = hostReports(sight, stopped);
-  const [move = { text: `${host.name} waits`, hosts: [stopped] }] = agentMoves(sight, stopped, [
+  const [move = { text: `${host.name} waits`, hosts: [stopped] }] = hostMoves(sight, stopped, [
     withoutLineage(self),
     ...others,
   ]);
@@ -84,14 +110,14 @@ export function staleMoves(sight: Sight, host: Holder): Move[] {
   };
   return Object.entries({ "old reports": earlier, "reports without lineages": brief }).flatMap(
     ([what, report]) =>
-      agentMoves(sight, host, [
-        hostReport(sight, host),
-        ...otherHosts(sight, host).map(report),
-      ]).map((move) => ({ ...move, text: `on ${what}, ${move.text}` })),
+      hostMoves(sight, host, [hostReport(sight, host), ...otherHosts(sight, host).map(report)]).map(
+        (move) => ({ ...move, text: `on ${what}, ${move.text}` }),
+      ),
   );
 }
 
-function withData(sight: Sight, host: Holder, step: HostStep): Move[] {
+/** `isCurrent`: the step is based on reports that are up to date. */
+function withData(sight: Sight, host: Holder, step: HostStep, isCurrent: boolean): Move[] {
   const move = (text: string, next: Host, loss?: string): Move[] => [
     { text: `${host.name} ${text}`, hosts: [next], breach: loss ?? checkStop(sight, host, next) },
   ];
@@ -105,12 +131,16 @@ function withData(sight: Sight, host: Holder, step: HostStep): Move[] {
     case "set-replaced": {
       const state = host.data.state === "removed" ? "removed" : "stopped";
       const text = step.by === undefined ? "is no longer replaced" : "stops as replaced";
-      return move(text, changed(host, { state, replacedBy: step.by }));
+      const side = step.by && quorumOf(sight, host);
+      const isInformed = side && isCurrent && host.data.log === side[0].data.log;
+      const breach = isInformed ? checkGivingWay(sight, side) : undefined;
+      return move(text, changed(host, { state, replacedBy: step.by }), breach);
     }
     case "leave": {
       const loss = checkLeaving(host, successorsOf(sight, host, step.reason), step.reason);
       return move(`moves its data aside (${step.reason})`, emptied(host), loss);
     }
+    case "run":
     case "none":
     case "fence":
     case "wait":

@@ -1,6 +1,6 @@
 /** What an operator can run, wisely or not. The shipped checks decide whether it is refused. */
 import { EMPTY_LINEAGE, permitByConsent } from "#lineage";
-import { checkDisaster, choiceOf } from "#recovery";
+import { checkDisaster, choiceOf, type DisasterPlan } from "#recovery";
 import { permitToRestore } from "../../../../src/cluster/backup/restore/restore-permit.ts";
 import { chooseTimeline } from "../../../../src/cluster/backup/timelines/succession.ts";
 import {
@@ -9,7 +9,15 @@ import {
   replacing,
 } from "../../../../src/cluster/fleet/record.ts";
 import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
-import { append, covers, isOneCluster, lineageOf, type Log, REVISION_BUMP } from "./log.ts";
+import {
+  append,
+  firstOwnEntry,
+  covers,
+  isOneCluster,
+  lineageOf,
+  type Log,
+  REVISION_BUMP,
+} from "./log.ts";
 import { peersOf, replacement } from "./members.ts";
 import { areSeparate, isBeyondComparison } from "./promises.ts";
 import { commit, isRunning, lists, quorumOf, type Sight, sightOf } from "./raft.ts";
@@ -22,6 +30,7 @@ import {
   type Holder,
   type Host,
   type Move,
+  names,
   nextBit,
   started,
   type World,
@@ -46,6 +55,47 @@ function aloneIn(id: string, { name }: Host): Partial<Log> {
   };
 }
 
+function recovered(
+  world: World,
+  host: Holder,
+  truth: Partial<Log>,
+  plan: Pick<DisasterPlan, "shown"> & Partial<DisasterPlan>,
+): Log {
+  const { log, id: memberId } = host.data;
+  const id = `d${world.used.mishaps}`;
+  const recovery = { ...plan, incarnation: id, at: "", memberId, zones: [] };
+  return append(log, {
+    ...truth,
+    ...aloneIn(id, host),
+    ...(plan.isCopy ? { family: id } : { replaced: [...truth.replaced!, log.cluster.incarnation] }),
+    entry: { kind: "new-incarnation", waived: permitByConsent(lineageOn(host), plan.shown).waived },
+    term: log.term + 1,
+    revision: log.revision + REVISION_BUMP,
+    record: readRecord(recordAfterDisaster(JSON.stringify(log.record), log.cluster, recovery), id),
+  });
+}
+
+/** `holdfast disaster recover --yes` on a stopped member. It compares only the backups. */
+export function recoverStopped(world: World, host: Holder): Move[] {
+  const { log } = host.data;
+  if (log.seats.length === 1) return [];
+  const newer = world.backups.filter((one) => !covers(log, one));
+  const shown = newer.map((one) => lineageOf(one));
+  const next = recovered(world, host, chosen(world, log, newer), { shown });
+  const text = `${host.name} is stopped, and recovered offline`;
+  return [{ text, hosts: [started(host, next, next.cluster.id)] }];
+}
+
+/** The operator puts back the data that a recovery has kept. */
+export function undoRecovery(host: Holder): Move[] {
+  const start = firstOwnEntry(host.data.log);
+  const seat = start?.parent?.seats.find((one) => one.host === host.name);
+  if (seat === undefined || start?.restoredAs === start?.cluster.id) return [];
+  if (start!.seats[0]!.host !== host.name) return [];
+  const text = `the recovery of ${host.name} is undone`;
+  return [{ text, hosts: [started(host, start!.parent!, seat.id)] }];
+}
+
 /** `holdfast disaster` on a running host. The operator was shown whatever its text names. */
 export function disaster(world: World, sight: Sight, host: Holder): Move[] {
   const { log, upgradedAt } = host.data;
@@ -59,37 +109,29 @@ export function disaster(world: World, sight: Sight, host: Holder): Move[] {
   const { plan, text } = checkDisaster(reports, 0, backups);
   if (plan === undefined) return [];
   const others = otherHosts(sight, host).filter(hasData);
+  const named = others
+    .filter(({ name }) => new RegExp(`^  ${name}\\b`, "m").test(text))
+    .map(({ data }) => data.log);
   const shown = [
-    ...others
-      .filter(({ name }) => new RegExp(`^  ${name}\\b`, "m").test(text))
-      .map(({ data }) => data.log),
+    ...named,
     ...backups.filter(({ name }) => text.includes(`backups in ${name} `)).map((one) => one.log),
   ];
-  const truth = chosen(world, log, shown);
+  const incarnations = [...log.shown, ...named.map(({ cluster }) => cluster.incarnation)];
+  const truth = { ...chosen(world, log, shown), shown: [...new Set(incarnations)] };
   if (plan.kind === "keep") {
     const { waived, replaces } = choiceOf(reports[0], plan);
     const record = replacing(log.record, replaces);
     const hosts = commit(quorum!, { ...truth, record, entry: { kind: "choice", waived } });
     return [{ text: `disaster on ${host.name} keeps its cluster`, hosts }];
   }
-  const id = `d${world.used.mishaps}`;
-  const recovery = { ...plan, incarnation: id, at: "", memberId: host.data.id, zones: [] };
-  const next = append(log, {
-    ...truth,
-    ...aloneIn(id, host),
-    ...(plan.isCopy ? { family: id } : { replaced: [...truth.replaced!, log.cluster.incarnation] }),
-    entry: { kind: "new-incarnation", waived: permitByConsent(lineageOn(host), plan.shown).waived },
-    term: log.term + 1,
-    revision: log.revision + REVISION_BUMP,
-    record: readRecord(recordAfterDisaster(JSON.stringify(log.record), log.cluster, recovery), id),
-  });
+  const next = recovered(world, host, truth, plan);
   const isMissed = (one: Log): boolean => one.family === next.family && !covers(next, one);
   let breach: string | undefined;
   if (world.backups.some(isMissed)) breach = "disaster is silent about newer backups";
   const unnamed = sight.hosts
     .filter(isRunning)
     .filter(
-      ({ name, hasAgent }) => hasAgent !== host.hasAgent && !text.includes(urlsOf(name).join()),
+      (one) => one !== host && !others.includes(one) && !text.includes(urlsOf(one.name).join()),
     );
   if (
     [...others, ...unnamed].some(
@@ -101,19 +143,20 @@ export function disaster(world: World, sight: Sight, host: Holder): Move[] {
   return [
     {
       text: `disaster on ${host.name} ${what}`,
-      hosts: [started(host, next, id, upgradedAt)],
+      hosts: [started(host, next, next.cluster.id, upgradedAt)],
       breach,
     },
   ];
 }
 
 /** Restores on a new disk: unattended, and of each backup that an operator could name. */
-export function restores(world: World, host: Host): Move[] {
+export function restores(world: World, host: Host, more: readonly Host[] = []): Move[] {
   const all = world.backups.map(backupOf);
   const restore = (log: Log, isNamed: boolean): Move => {
     const { permit, leftOut } = permitToRestore(lineageOf(log), all, isNamed);
     const shown = all.filter(({ name }) => isNamed && leftOut.some((one) => one.name === name));
     const id = `e${world.used.mishaps}`;
+    const added = more.map(({ name }) => ({ id: id + name, host: name, isLearner: false }));
     const next = append(log, {
       ...chosen(
         world,
@@ -122,10 +165,12 @@ export function restores(world: World, host: Host): Move[] {
       ),
       ...aloneIn(id, host),
       ...{
+        seats: [{ id, host: host.name, isLearner: false }, ...added],
         index: 1,
         term: 1,
         revision: log.revision + REVISION_BUMP,
         replaced: [],
+        shown: [],
         restoredAs: id,
       },
       entry: { kind: "new-incarnation", waived: permit.waived },
@@ -134,8 +179,8 @@ export function restores(world: World, host: Host): Move[] {
     const isLost = (one: Log): boolean =>
       (one.writes & ~next.writes & ~next.discarded & CLIENT_WRITES) !== 0;
     return {
-      text: `${host.name} restores revision ${log.revision} ${isNamed ? "by name" : "unattended"}`,
-      hosts: [started(host, next, id)],
+      text: `${names([host, ...more])} restores revision ${log.revision} ${isNamed ? "by name" : "unattended"}`,
+      hosts: [started(host, next, id), ...more.map((one) => started(one, next, id + one.name))],
       breach: world.backups.some(isLost) ? "a write is lost (restore)" : undefined,
     };
   };

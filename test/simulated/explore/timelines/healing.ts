@@ -1,12 +1,13 @@
 /** Checks where the hosts come to rest, and that an operator can go on from there. */
 import { forkFindings } from "#recovery";
-import { agentMoves, monitorMoves } from "./agents.ts";
+import { hostMoves } from "./agents.ts";
 import { disaster } from "./commands.ts";
 import { covers, holds, isPrefix } from "./log.ts";
 import { memberMoves, peersOf, reportsFork } from "./members.ts";
 import { areSeparate, isBeyondComparison } from "./promises.ts";
 import { addressUpdate, catchUp, isRunning, quorumOf, type Sight, sightOf } from "./raft.ts";
 import { hostReports, responds } from "./reports.ts";
+import { lapseMoves, serviceMoves, settlingMoves } from "./rules.ts";
 import { after, hasData, type Holder, type Move, names, type World } from "./world.ts";
 
 export interface Breach {
@@ -17,13 +18,14 @@ export interface Breach {
 const STEPS_MAX = 50;
 
 /** What happens without a client, an operator or a fault. */
-export function* automaticMoves(sight: Sight): Generator<Move, undefined> {
+export function* automaticMoves(sight: Sight, tracksService: boolean): Generator<Move, undefined> {
   for (const quorum of sight.quorums) yield* catchUp(quorum);
   for (const host of sight.hosts) {
-    if (host.hasAgent) yield* agentMoves(sight, host);
-    else if (hasData(host)) yield* monitorMoves(sight, host);
+    yield* hostMoves(sight, host);
     if (isRunning(host)) yield* memberMoves(sight, host);
   }
+  if (tracksService) yield* serviceMoves(sight);
+  yield* settlingMoves(sight);
 }
 
 /** Checks a world in which all hosts reach each other, and none has anything left to do. */
@@ -36,7 +38,7 @@ function checkSettled(world: World): Breach | undefined {
   const holders = world.hosts.filter(hasData).filter(responds);
   if (holders.some((a) => holders.some((b) => isBeyondComparison(a, b)))) return undefined;
   const hidden = holders.some(({ hasAgent }) => !hasAgent) ? checkWithoutAgents(sight) : undefined;
-  if (hidden || new Set(world.hosts.map(({ hasAgent }) => hasAgent)).size > 1) return hidden;
+  if (hidden) return hidden;
   for (const kin of Map.groupBy(holders, ({ data }) => data.log.family).values()) {
     if (kin.some((a) => kin.some((b) => areSeparate(a, b)))) continue;
     const breach = checkReports(sight, kin) ?? checkRemedy(world, sight, kin);
@@ -145,8 +147,9 @@ function settle(
     world = after(world, move);
     const sight = sightOf(world.hosts);
     move =
-      automaticMoves(sight).next().value ??
-      sight.quorums.flatMap((one) => addressUpdate(sight, one))[0];
+      automaticMoves(sight, world.tracksService).next().value ??
+      sight.quorums.flatMap((one) => addressUpdate(sight, one))[0] ??
+      lapseMoves(sight)[0];
   }
   const breach = check(world);
   return breach && { ...breach, path: [...path, ...breach.path] };

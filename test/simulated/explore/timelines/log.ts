@@ -21,6 +21,8 @@ interface Truth {
   readonly discarded: number;
   /** The incarnations that an operator has replaced with this one. */
   readonly replaced: readonly string[];
+  /** The incarnations of the hosts that an operator was shown, and chose this log over. */
+  readonly shown: readonly string[];
   /** Equal for all logs of what an operator takes for one cluster. */
   readonly family: string;
   /** The incarnation that its last restore began. */
@@ -59,7 +61,7 @@ export function newCluster(id: string, incarnation: string, seats: readonly Seat
   return cached(logs, JSON.stringify([id, incarnation, seats]), () => ({
     ...{ serial: logs.size, parent: undefined, entry: { kind: "housekeeping" } },
     ...{ index: 1, term: 1, revision: 1, seats, removed: [] },
-    ...{ writes: 0, discarded: 0, replaced: [], family: incarnation },
+    ...{ writes: 0, discarded: 0, replaced: [], shown: [], family: incarnation },
     cluster: { id, incarnation },
     record: readRecord(undefined, incarnation),
   }));
@@ -85,6 +87,13 @@ export function isPrefix(start: Log, log: Log | undefined): boolean {
   return (
     log !== undefined && isOneCluster(start, log) && (start === log || isPrefix(start, log.parent))
   );
+}
+
+/** The restore or recovery with which the cluster of `log` began. */
+export function firstOwnEntry(log: Log | undefined): Log | undefined {
+  return log === undefined || log.entry.kind === "new-incarnation"
+    ? log
+    : firstOwnEntry(log.parent);
 }
 
 export function holds(holder: Log, other: Log): boolean {

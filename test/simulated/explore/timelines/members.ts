@@ -5,7 +5,7 @@ import { clusterToRejoin, planNewRegistration } from "#recovery";
 import { emptyRaftMessage, MessageType } from "#wire";
 import { ForkMonitor } from "../../../../src/cluster/member/core/repair/fork-monitor.ts";
 import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
-import { monitorMoves } from "./agents.ts";
+import { hostMoves } from "./agents.ts";
 import { holds, isOneCluster, isPrefix } from "./log.ts";
 import { isBeyondComparison, checkLeaving, checkStop, removedBy } from "./promises.ts";
 import { isRunning, lists, quorumOf, type Sight } from "./raft.ts";
@@ -34,6 +34,8 @@ function takesEntries(host: Holder, sender: Holder): boolean {
     id: 1n,
     own: () => ({ lineage: own, hasLeader: false }),
     send: ignore,
+    nowMs: () => 0,
+    electionTimeoutMs: 1,
     onFork: ignore,
   });
   const timeline = theirs && JSON.stringify({ lineage: theirs, hasLeader: true });
@@ -93,7 +95,7 @@ function meet(sight: Sight, host: Holder, peer: Holder): Move[] {
   if (theirs.removed.includes(data.id) && lists(host, peer)) {
     const lineage = lineageOn(peer);
     if (lineage !== undefined && !admits(monitorOn(sight, peer, lineage), host)) return [];
-    if (!host.hasAgent && monitorMoves(sight, host).length > 0) return [];
+    if (!host.hasAgent && hostMoves(sight, host).length > 0) return [];
     if (!host.hasAgent && theirs.seats.some((seat) => seat.host === name))
       return [register(sight, host, peer)];
     const next = removedBy(host, [peer]);

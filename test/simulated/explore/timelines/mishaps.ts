@@ -6,7 +6,9 @@ import {
   disaster,
   forceNewCluster,
   joinIncarnation,
+  recoverStopped,
   restores,
+  undoRecovery,
 } from "./commands.ts";
 import { append, covers, type Log, newCluster, writeTo } from "./log.ts";
 import { peersOf } from "./members.ts";
@@ -228,6 +230,10 @@ export const MISHAPS = {
       ),
     })),
   restore: ({ world }) => world.hosts.flatMap((host) => restores(world, host)),
+  "restore-beside-old-hosts": ({ world }) => restores(world, world.hosts[0]!, emptyHosts(world)),
+  "offline-recovery": ({ world }) =>
+    world.hosts.filter(isRunning).flatMap((host) => recoverStopped(world, host)),
+  undo: ({ world }) => world.hosts.filter(hasData).flatMap(undoRecovery),
   disaster: (now) => onAnyHost(now, "either", (sight, host) => disaster(now.world, sight, host)),
   "missing-data-volume": ({ world }) =>
     world.hosts.filter(isRunning).map((host) => ({

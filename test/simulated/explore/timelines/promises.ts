@@ -1,5 +1,5 @@
 /** Checks single steps by the truth in the logs, and never by a lineage. */
-import { covers, holds, isPrefix, type Log } from "./log.ts";
+import { covers, holds, isOneCluster, isPrefix, type Log } from "./log.ts";
 import { isRunning, lists, quorumOf, type Sight, sightOf } from "./raft.ts";
 import { changed, hasData, type Holder, type Host, replaced } from "./world.ts";
 
@@ -72,18 +72,25 @@ export function checkStop(sight: Sight, host: Holder, next: Host): string | unde
   return "a working cluster is taken out of service";
 }
 
-/** For hosts that reach each other, and have nothing left to do. */
-export function checkReplaced({ hosts, quorums }: Sight): string | undefined {
-  const isAgent = ({ hasAgent, release }: Host): boolean => hasAgent && release === "current";
-  const agents = hosts.filter(isRunning).filter(isAgent);
+/**
+ * For hosts that reach each other, and have nothing left to do. A cluster that is not serving must
+ * not be able to start again beside the one that was recovered from it.
+ */
+export function checkReplaced(sight: Sight): string | undefined {
+  const current = sight.hosts.filter(isRunning).filter(({ release }) => release === "current");
   // `replaced` also counts a cluster of which only backups were discarded, with no stop promised.
   const successorsOf = ({ data: { log } }: Holder): Holder[] =>
-    agents.filter(({ data }) =>
+    current.filter(({ data }) =>
       data.log.record.predecessors.some(({ id }) => id === log.cluster.id),
     );
-  const serves = quorums.some(
-    (quorum) =>
-      quorum.every(isAgent) && successorsOf(quorum[0]).some((one) => !successorsOf(one).length),
-  );
-  return serves ? "a replaced cluster serves beside its successor" : undefined;
+  const isIdle = ({ data: { log } }: Holder): boolean =>
+    sight.hosts
+      .filter(isRunning)
+      .filter(({ data }) => isOneCluster(data.log, log))
+      .every((one) => one.data.service === undefined && quorumOf(sight, one) === undefined);
+  const isInForce = (one: Holder): boolean =>
+    one.data.service !== "waits" && successorsOf(one).length === 0;
+  return current.some((host) => isIdle(host) && successorsOf(host).some(isInForce))
+    ? "a replaced cluster can start again beside its successor"
+    : undefined;
 }

@@ -105,6 +105,7 @@ export function* leaderMoves(
   const { used } = world;
   const { log, upgradedAt } = quorum[0].data;
   const who = names(quorum);
+  if (quorum.some(({ data }) => data.service === "waits")) return;
   if (used.writes < bounds.writes) {
     const hosts = commit(quorum, writeTo(log, nextBit(world, "writes")));
     yield { text: `${who} acknowledge a write`, hosts, uses: "writes" };

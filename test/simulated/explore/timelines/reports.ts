@@ -33,7 +33,8 @@ function isJustRestored(log: Log): boolean {
 }
 
 function memberReport(sight: Sight, host: Holder): MemberReport {
-  const { id, log, isQuarantined } = host.data;
+  const { id, log, isQuarantined, service } = host.data;
+  const { predecessors, unsettled = [] } = log.record;
   const leader = quorumOf(sight, host)?.[0].data;
   return {
     id,
@@ -43,12 +44,18 @@ function memberReport(sight: Sight, host: Holder): MemberReport {
     lastTerm: log.term,
     lastIndex: log.index,
     revision: log.revision,
-    isServing: !isQuarantined,
+    isServing: !isQuarantined && service !== "waits",
+    isFenced: service === "waits",
+    isIncumbent: host.release === "0.5.0" ? undefined : service === "serves",
+    isRestored: log.restoredAs !== undefined || log.record.formerUrls !== undefined,
     isJustRestored: isJustRestored(log),
     hasLostData: isQuarantined,
     members: rowsOf(log),
     removed: log.removed,
-    record: log.record,
+    // Without an agent, nobody settles an offline recovery.
+    record: host.hasAgent
+      ? log.record
+      : { ...log.record, predecessors: [...unsettled, ...predecessors] },
   };
 }
 
@@ -57,14 +64,16 @@ export function hostReport(sight: Sight, host: Host): HostReport {
   const listedAt = data?.log.seats.find(({ id }) => id === data.id)?.host ?? name;
   const member = isRunning(host) ? memberReport(sight, host) : undefined;
   const isWalOnly = data?.state === "wal-only";
-  const servers = sight.hosts.filter((one) => one.hasAgent !== host.hasAgent && isRunning(one));
+  const servers = sight.hosts.filter(
+    (one) => isRunning(one) && (!exchangeFacts(host, one) || (host.hasAgent && !one.hasAgent)),
+  );
   return {
     id: name,
     name,
     zone: "",
     version: host.release,
     peerUrls: urlsOf(name),
-    boot: name,
+    boot: host.hasAgent ? name : undefined,
     ticket: name + host.ticket,
     pledge: host.bootstrapVote?.ticket,
     bootstrapExpect: host.bootstrapExpect,
@@ -74,7 +83,13 @@ export function hostReport(sight: Sight, host: Host): HostReport {
     orphanedWal: isWalOnly ? "/wal" : undefined,
     member,
     stored:
-      data && !member && !isWalOnly ? { memberId: data.id, peerUrls: urlsOf(listedAt) } : undefined,
+      data && !member && !isWalOnly
+        ? {
+            memberId: data.id,
+            peerUrls: urlsOf(listedAt),
+            memberUrls: data.log.seats.flatMap((seat) => urlsOf(seat.host)),
+          }
+        : undefined,
     lineage: lineageOn(host),
     replacedBy: data?.replacedBy,
     isRemoved: data?.state === "removed",
@@ -90,11 +105,13 @@ export function responds({ hasAgent, data }: Host): boolean {
   return hasAgent || (data !== undefined && data.state !== "removed");
 }
 
-/** Agents exchange reports with each other, and so do members without agents. */
+/** In earlier releases, only hosts of one kind learn about each other. */
+function exchangeFacts(a: Host, b: Host): boolean {
+  return a.hasAgent === b.hasAgent || (a.release === "current" && b.release === "current");
+}
+
 export function otherHosts({ hosts }: Sight, self: Host): Host[] {
-  return hosts.filter(
-    (one) => one.hasAgent === self.hasAgent && one.name !== self.name && responds(one),
-  );
+  return hosts.filter((one) => exchangeFacts(self, one) && one.name !== self.name && responds(one));
 }
 
 export function hostReports(sight: Sight, self: Host): [HostReport, ...HostReport[]] {

@@ -17,6 +17,8 @@ export interface Scope {
   readonly hasStaleReports?: boolean;
   /** Leaders commit entries that are no writes, and keep their members. */
   readonly hasHousekeeping?: boolean;
+  /** Sides serve, wait and restart. Otherwise all sides count as having started together. */
+  readonly tracksService?: boolean;
   readonly mishaps: readonly Mishap[];
   /** For CI. */
   readonly small: Bounds;
@@ -170,6 +172,41 @@ const SCOPES: readonly Scope[] = [
   },
 ];
 
+/** An operator acts on the wrong host, forgets old hosts, or undoes a step. */
+const MISTAKES: readonly Omit<Scope, "tracksService">[] = [
+  {
+    name: "wrong-recovery",
+    voters: "abc",
+    mishaps: ["offline-recovery", "disaster"],
+    small: upTo(1, 1, 0, 1),
+    large: upTo(2, 1, 0, 1),
+  },
+  {
+    name: "undone-recovery",
+    voters: "abc",
+    mishaps: ["offline-recovery", "undo"],
+    small: upTo(2, 1, 0),
+    large: upTo(2, 2, 0),
+  },
+  {
+    name: "wrong-restore",
+    voters: "abc",
+    mishaps: ["restore"],
+    small: upTo(1, 1, 0, 1),
+    large: upTo(1, 2, 0, 1),
+  },
+  {
+    name: "forgotten-hosts",
+    voters: "abc",
+    empty: "de",
+    mishaps: ["restore-beside-old-hosts"],
+    small: upTo(1, 1, 0),
+    large: upTo(1, 2, 0),
+  },
+];
+
+const WITHOUT_AGENT = { "": "", "-no-agents": "abcdef", "-some-agents": "ace" };
+
 const IN_BOTH_MODES = ["volumes", "restores", "starts", "fleet", "choices", "replicas", "backups"];
 
 export const TIMELINE_SCOPES: readonly Scope[] = [
@@ -179,6 +216,14 @@ export const TIMELINE_SCOPES: readonly Scope[] = [
     name: `${scope.name}-no-agents`,
     withoutAgent: "abcdef",
   })),
+  ...MISTAKES.flatMap((scope) =>
+    Object.entries(WITHOUT_AGENT).map(([suffix, withoutAgent]) => ({
+      ...scope,
+      name: scope.name + suffix,
+      withoutAgent,
+      tracksService: true,
+    })),
+  ),
 ];
 
 export function firstWorld(scope: Scope, hasGate: boolean): World {
@@ -202,5 +247,6 @@ export function firstWorld(scope: Scope, hasGate: boolean): World {
       isUpgraded ? { upgradedAt: log } : { isInOffice: at === 0 },
     );
   });
-  return { hosts, backups: scope.mishaps.includes("restore") ? [log] : [], used: upTo(0, 0, 0) };
+  const backups = scope.mishaps.some((name) => name.startsWith("restore")) ? [log] : [];
+  return { hosts, backups, used: upTo(0, 0, 0), tracksService: scope.tracksService === true };
 }

@@ -5,6 +5,7 @@ import { cached } from "./log.ts";
 import { MISHAPS, seenIn } from "./mishaps.ts";
 import { checkReplaced } from "./promises.ts";
 import { leaderMoves, type Sight, sightOf } from "./raft.ts";
+import { checkLeaders, checkRules, outageMoves } from "./rules.ts";
 import { firstWorld, type Scope } from "./scopes.ts";
 import {
   after,
@@ -42,9 +43,12 @@ interface Meeting {
 /** The cache of meetings is emptied at this size. */
 const MEETINGS_MAX = 100_000;
 
-function meetingOf(hosts: readonly Host[], { hasStaleReports }: Scope): Meeting {
+function meetingOf(
+  hosts: readonly Host[],
+  { hasStaleReports, tracksService = false }: Scope,
+): Meeting {
   const sight = sightOf(hosts);
-  const automatic = [...automaticMoves(sight)];
+  const automatic = [...automaticMoves(sight, tracksService)];
   const agents = hosts.filter(hasData).filter(({ hasAgent }) => hasAgent);
   const key = keyOfHosts(hosts);
   const moves = [
@@ -52,8 +56,10 @@ function meetingOf(hosts: readonly Host[], { hasStaleReports }: Scope): Meeting 
     ...agents.flatMap((host) => restartMoves(sight, host)),
     ...(hasStaleReports ? agents.flatMap((host) => staleMoves(sight, host)) : []),
   ].filter((move) => move.breach !== undefined || keyOfHosts(replaced(hosts, move.hosts)) !== key);
-  const breach = automatic.length === 0 ? (checkReplaced(sight) ?? checkWriters(sight)) : undefined;
-  if (breach !== undefined) moves.push({ text: "nobody stops", hosts: [], breach });
+  const atRest = automatic.length === 0 ? [checkReplaced, checkWriters, checkRules] : [];
+  const checks = [...atRest, ...(tracksService ? [checkLeaders] : [])];
+  const breach = checks.map((check) => check(sight)).find((text) => text !== undefined);
+  if (breach !== undefined) moves.push({ text: "nothing more happens", hosts: [], breach });
   return {
     sight,
     moves: moves.map((move) => seenIn(sight, move)),
@@ -97,6 +103,7 @@ export function exploreTimelines(scope: Scope, bounds: Bounds, hasGate = true): 
     const mishaps = world.used.mishaps < bounds.mishaps ? scope.mishaps : [];
     const moves = [
       ...meetings.flatMap((meeting) => meeting.moves),
+      ...outageMoves(world),
       ...quorums
         .values()
         .flatMap((quorum) => leaderMoves(world, quorum, bounds, scope.hasHousekeeping)),

@@ -14,6 +14,8 @@ export interface Data {
   readonly isReleased?: boolean;
   readonly isQuarantined?: boolean;
   readonly replacedBy?: ClusterRef | undefined;
+  /** Undefined while the member has only just started, and in scopes without `tracksService`. */
+  readonly service?: "serves" | "waits" | undefined;
   /** What 0.5.0 had applied when the host was upgraded. */
   readonly upgradedAt?: Log | undefined;
 }
@@ -44,6 +46,7 @@ export interface World {
   /** The newest state of each timeline in the one backup location. */
   readonly backups: readonly Log[];
   readonly used: Bounds;
+  readonly tracksService: boolean;
 }
 
 export interface Move {
@@ -61,7 +64,8 @@ export function hasData(host: Host): host is Holder {
 }
 
 export function changed(host: Holder, changes: Partial<Data>): Holder {
-  return { ...host, data: { ...host.data, isInOffice: false, isReleased: false, ...changes } };
+  const data = { ...host.data, isInOffice: false, isReleased: false, ...changes };
+  return { ...host, data: data.state === "running" ? data : { ...data, service: undefined } };
 }
 
 export function started(host: Host, log: Log, id: string, upgradedAt?: Log): Holder {
@@ -79,7 +83,7 @@ export function replaced(hosts: readonly Host[], changes: readonly Host[]): Host
 
 export function after(world: World, { hosts, backups = world.backups, uses }: Move): World {
   const used = uses === undefined ? world.used : { ...world.used, [uses]: world.used[uses] + 1 };
-  return { hosts: replaced(world.hosts, hosts), backups, used };
+  return { ...world, hosts: replaced(world.hosts, hosts), backups, used };
 }
 
 /** The bits of `Log.writes` that are not decisions. */
@@ -112,7 +116,7 @@ function keyOfHost({ name, release, ticket, bootstrapVote, data }: Host): string
   if (data === undefined) return host + (bootstrapVote?.ticket ?? "");
   const { log, id, state, isInOffice, isQuarantined, replacedBy, upgradedAt } = data;
   const flags = `${state[1]}${isInOffice ? "o" : ""}${isQuarantined ? "q" : ""}${data.isReleased ? "r" : ""}`;
-  return [host, log.serial, id, flags, replacedBy?.id, upgradedAt?.serial].join(" ");
+  return [host, log.serial, id, flags, replacedBy?.id, upgradedAt?.serial, data.service].join(" ");
 }
 
 export function keyOf({ hosts, backups, used }: World): string {

@@ -1,5 +1,5 @@
 /** Checks that sides in contact have one writer, among hosts that have nothing left to do. */
-import { verdictOn } from "#recovery";
+import { dataStep } from "#recovery";
 import { holds, isOneCluster } from "./log.ts";
 import { isBeyondComparison } from "./promises.ts";
 import { lists, type Quorum, type Sight } from "./raft.ts";
@@ -8,9 +8,8 @@ import type { Holder } from "./world.ts";
 
 export function checkWriters(sight: Sight): string | undefined {
   const { hosts, quorums } = sight;
-  if (hosts.some((one) => one.release !== "current" || one.hasAgent !== hosts[0].hasAgent))
-    return undefined;
-  const isFenced = (host: Holder): boolean => verdictOn(hostReports(sight, host)).kind === "fence";
+  if (hosts.some((one) => one.release !== "current")) return undefined;
+  const isFenced = (host: Holder): boolean => dataStep(hostReports(sight, host)).kind === "fence";
   const writers = quorums.filter((quorum) => !quorum.every(isFenced));
   if (writers.some((quorum) => quorum.some(isFenced))) return "a side is fenced in part";
   for (const side of quorums) {
@@ -36,9 +35,9 @@ function isCopy(a: Quorum, b: Quorum): boolean {
   );
 }
 
-function areSplit(a: Quorum, b: Quorum): boolean {
+export function areSplit(a: Quorum, b: Quorum): boolean {
   const [ours, theirs] = [a[0].data.log, b[0].data.log];
   const areApart = !isOneCluster(ours, theirs) || !holds(ours, theirs) || !holds(theirs, ours);
-  const isListed = b.some(({ name }) => ours.seats.some(({ host }) => host === name));
+  const isListed = theirs.seats.some((seat) => ours.seats.some(({ host }) => host === seat.host));
   return areApart && isListed && !isCopy(a, b) && !isBeyondComparison(a[0], b[0]);
 }

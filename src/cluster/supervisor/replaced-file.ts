@@ -13,13 +13,14 @@ import {
 import type { Disk } from "#io";
 import { CLUSTER_REF, type ClusterRef } from "#recovery";
 import { object, parseAs } from "#schema";
-import type { ServerConfig } from "../config/config.ts";
 
 const FILE = object({ cluster: CLUSTER_REF.optional() });
 
-type Start = Pick<ServerConfig, "dataDirectory" | "walDirectory"> & {
-  readonly flags: Pick<ServerConfig["flags"], "force-new-cluster">;
-};
+interface Start {
+  readonly dataDirectory: string;
+  readonly walDirectory: string | undefined;
+  readonly flags: { readonly "force-new-cluster": boolean };
+}
 
 export class ReplacedFile {
   /** The cluster that has replaced the member's cluster. `save` makes a change durable. */

@@ -1,0 +1,137 @@
+/**
+ * The rules that decide which of two sides of a split serves clients. Pure.
+ *
+ * 1. The side that an operator chose, after being shown both.
+ * 2. The side that already serves. A side that starts later waits, and goes on waiting.
+ * 3. A restore or recovery that has accepted writes. One that has not gives way to the original.
+ * 4. The IDs.
+ *
+ * Invariant: two sides with the same facts rank each other the same way.
+ */
+import { assert, compareKeys } from "#base";
+import { coverage, isWithout, knowsPartOf, overrules } from "#lineage";
+import type { HostFacts } from "./facts.ts";
+import { areInStep } from "./forks.ts";
+import {
+  isChosen,
+  isLeader,
+  isRecoveredFrom,
+  isSameCluster,
+  succeeds,
+  voterRows,
+} from "./hosts.ts";
+
+/** The hosts that follow one leader. */
+export interface Side {
+  /** The host whose data stands for the side: the leader, if its lineage is known. */
+  readonly head: HostFacts;
+  readonly hosts: readonly HostFacts[];
+}
+
+/** Why one side serves in place of another. */
+export type Rule = "chosen" | "serving" | "writes" | "ids";
+
+/** Whether the member leads. A sole voter counts, since it elects itself as soon as it starts. */
+export function leads(host: HostFacts): boolean {
+  const [only, ...more] = voterRows(host.member);
+  return isLeader(host) || (only !== undefined && more.length === 0 && only.id === host.member?.id);
+}
+
+/** Whether the member is part of a side that could serve clients. */
+export function hasLeader(host: HostFacts): boolean {
+  const { member, replacedBy } = host;
+  if (member === undefined || member.hasLostData === true || replacedBy !== undefined) return false;
+  return member.leader !== undefined || leads(host);
+}
+
+export function sideOf(host: HostFacts, all: readonly HostFacts[]): Side {
+  const hosts = [host, ...all.filter((one) => areInStep(host, one))];
+  return { head: hosts.find((one) => leads(one) && one.omitsLineage !== true) ?? host, hosts };
+}
+
+/** Whether side `a` serves in place of side `b`, and by which rule. */
+export function compareSides(a: Side, b: Side): { readonly wins: boolean; readonly rule: Rule } {
+  const [order, rule] = orderOf(a, b);
+  assert(order + orderOf(b, a)[0] === 0, "both sides of a split choose the same one");
+  return { wins: order >= 0, rule };
+}
+
+function orderOf(a: Side, b: Side): [number, Rule] {
+  const orders: [number, Rule][] = [
+    [Number(isChosen(a.head, b.head)) - Number(isChosen(b.head, a.head)), "chosen"],
+    [serviceOf(a) - serviceOf(b), "serving"],
+    [claimOf(a.head, b.head) - claimOf(b.head, a.head), "writes"],
+  ];
+  return orders.find(([order]) => order !== 0) ?? [compareKeys(keyOf(a), keyOf(b)), "ids"];
+}
+
+const Service = { WAITS_BY_OLD_RULES: 0, WAITS: 1, STARTS: 2, SERVES: 3 } as const;
+
+/**
+ * Releases up to 0.7.0 do not report since when they serve, and rank sides differently. Their own
+ * verdict is taken as it is, so that two sides never wait for each other.
+ */
+function serviceOf({ head, hosts }: Side): number {
+  const isOld = head.member?.isIncumbent === undefined;
+  if (hosts.some(({ member }) => member?.isFenced === true))
+    return isOld ? Service.WAITS_BY_OLD_RULES : Service.WAITS;
+  return isOld || hosts.some(({ member }) => member?.isIncumbent === true)
+    ? Service.SERVES
+    : Service.STARTS;
+}
+
+const Claim = { NO_DATA: 0, UNUSED: 1, NO_OWN_WRITES: 2, OWN_WRITES: 3, USED: 4 } as const;
+
+function claimOf(host: HostFacts, other: HostFacts): number {
+  const { lineage } = host;
+  if (originOf(host, other) !== undefined)
+    return hasAcceptedWrites(host, other) ? Claim.USED : Claim.UNUSED;
+  if (lineage?.spans.length === 0 && lineage.unnamedUpTo === 0) return Claim.NO_DATA;
+  return isWithout(other.lineage, lineage) ? Claim.OWN_WRITES : Claim.NO_OWN_WRITES;
+}
+
+/** How the timeline of `host` left that of `other`. Undefined if no operator began it. */
+export function originOf(host: HostFacts, other: HostFacts): "recovered" | "restored" | undefined {
+  if (hasRemoved(host, other)) return "recovered";
+  const { member, lineage } = host;
+  if (isSameCluster(host.cluster, other.cluster)) return undefined;
+  if (member?.isJustRestored === true) return "restored";
+  if (isRecoveredFrom(host, other)) return "recovered";
+  // A cluster also lists one that it was chosen over, which need not be its ancestor.
+  if (succeeds(host, other.cluster) && !overrules(lineage, other.lineage)) return "recovered";
+  const isOwn = decisionIn(host, other) >= 0 || !knowsPartOf(lineage, other.lineage);
+  if (member?.isRestored !== true || !isOwn) return undefined;
+  return member.record?.formerUrls === undefined ? "restored" : "recovered";
+}
+
+/** The position of the first restore, recovery or choice of `host` that `other` does not hold. */
+function decisionIn({ lineage }: HostFacts, other: HostFacts): number {
+  const held = new Set(other.lineage?.spans.map(({ name }) => name));
+  return lineage?.spans.findIndex(({ name, writes }) => writes === 0 && !held.has(name)) ?? -1;
+}
+
+/** Whether `host` has accepted a write since it was restored or recovered. */
+function hasAcceptedWrites(host: HostFacts, other: HostFacts): boolean {
+  if (host.member?.isJustRestored === true) return false;
+  const at = decisionIn(host, other);
+  // --force-new-cluster and etcdutl record no decision.
+  if (at < 0) return coverage(other.lineage, host.lineage) === "lacks";
+  return host.lineage?.spans.slice(at).some(({ writes }) => writes > 0) === true;
+}
+
+/** Whether `a` has removed the member `b` and most of its voters, as --force-new-cluster does. */
+export function hasRemoved(a: HostFacts, b: HostFacts): boolean {
+  const { removed = [], members = [] } = a.member ?? {};
+  const voters = voterRows(b.member);
+  const gone = voters.filter(({ id }) => members.every((row) => row.id !== id));
+  return (
+    isSameCluster(a.cluster, b.cluster) &&
+    removed.includes(b.member?.id ?? "") &&
+    2 * gone.length > voters.length
+  );
+}
+
+function keyOf({ head: { cluster, member } }: Side): string {
+  const ids = member?.members.map(({ id }) => id).sort();
+  return JSON.stringify([cluster?.id, cluster?.incarnation, ids]);
+}

@@ -1,0 +1,33 @@
+/**
+ * Turns the verdict on a host's data into the next step of its supervisor. The verdict is the same
+ * with and without an agent. Without one, nothing runs on the host while its member is stopped, so
+ * the member is only ever fenced or restarted. Pure.
+ */
+import type { Hosts } from "./facts.ts";
+import { hasAgent } from "./hosts.ts";
+import { isUnlisted, seatOf } from "./seats.ts";
+import { type DataVerdict, verdictOn } from "./verdict.ts";
+
+/** "none" means that the host must not use its data, but has nothing to do yet. */
+export type DataStep = DataVerdict | { readonly kind: "none" };
+
+const NONE: DataStep = { kind: "none" };
+
+/** `isInRepair` means that the member is being replaced, and stops by itself once it is removed. */
+export function dataStep(hosts: Hosts, isInRepair = false): DataStep {
+  const [self] = hosts;
+  const verdict = verdictOn(hosts);
+  if (verdict.kind === "stop-removed" && isInRepair) return NONE;
+  if (hasAgent(self)) return verdict;
+  switch (verdict.kind) {
+    // The member itself detects that it was cloned, and normally also that it was removed.
+    case "suspend":
+      return NONE;
+    case "stop-removed":
+      return isUnlisted(hosts) ? verdict : NONE;
+    case "leave":
+      return verdict.successor && seatOf(self, verdict.successor) ? verdict : NONE;
+    default:
+      return verdict;
+  }
+}

@@ -1,0 +1,49 @@
+/** The route on the peer URLs at which every host, with or without an agent, serves its facts. */
+import { type HttpClient, type HttpStreamHandler, readAll } from "#io";
+import { callerOf } from "#peer";
+import { HOST_FACTS } from "#recovery";
+import { parseAs } from "#schema";
+import type { FactsTransport, PeerDirectory } from "./directory.ts";
+
+const TARGET = "/members/facts";
+/**
+ * A request header with the caller's peer URL if the caller wants to be polled back, or else "-".
+ * Requiring it keeps web pages from making the request.
+ */
+const FROM = "x-holdfast-facts-from";
+/** A response header with the directory's `run`. */
+const RUN = "x-holdfast-run";
+const BODY_BYTES_MAX = 512 * 1024;
+
+/** Answers requests for the host's facts, and shows the directory who else calls. */
+export function factsRoutes(directory: PeerDirectory, next: HttpStreamHandler): HttpStreamHandler {
+  return (request, response) => {
+    const from = request.path === TARGET ? request.headers[FROM] : undefined;
+    const facts = from === undefined ? undefined : directory.answer(from);
+    if (facts !== undefined) {
+      const headers = { "content-type": "application/json", [RUN]: directory.run };
+      return response.send(200, headers, JSON.stringify(facts));
+    }
+    const caller = callerOf(request.headers);
+    if (caller !== undefined) directory.calledBy(caller);
+    return next(request, response);
+  };
+}
+
+export function httpFacts(http: HttpClient, timeoutMs: number): FactsTransport {
+  return async (url, from = "-") => {
+    const { status, headers, body } = await http.request({
+      method: "GET",
+      url,
+      target: TARGET,
+      headers: { [FROM]: from },
+      connectTimeoutMs: timeoutMs,
+      answerTimeoutMs: timeoutMs,
+    });
+    const json = (await readAll(body, BODY_BYTES_MAX, timeoutMs)).toString();
+    if (status === 404) return undefined;
+    const facts = status === 200 ? parseAs(HOST_FACTS, json) : undefined;
+    if (facts === undefined) throw new Error(`the response, with status ${status}, has no facts`);
+    return { facts, run: headers[RUN] };
+  };
+}

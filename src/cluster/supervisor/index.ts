@@ -1,0 +1,6 @@
+export { type FactsTransport, PeerDirectory } from "./directory.ts";
+export { factsRoutes, httpFacts } from "./facts-api.ts";
+export { PlainHost, type PlainHostOptions } from "./plain-host.ts";
+export { ReplacedFile } from "./replaced-file.ts";
+export { type SupervisedHost, Supervisor } from "./supervisor.ts";
+export { MemberRemoved, type MemberRun, RestartingMember } from "./restarts.ts";

@@ -1,0 +1,42 @@
+/** Gives the supervisor of a member without an agent its flags, and this process's I/O. */
+import { isTlsUrl } from "#base";
+import { holdingTimers, hostDisk, systemClock, systemEntropy, systemTimers } from "#host";
+import type { HttpClient, Logger } from "#io";
+import { httpFacts, PeerDirectory, PlainHost, type PlainHostOptions } from "#supervisor";
+import type { ServerConfig } from "../config/config.ts";
+
+type Ports = Pick<ServerConfig, "listenPeerUrls" | "advertisePeerUrls"> & {
+  readonly flags: Pick<ServerConfig["flags"], "election-timeout">;
+};
+
+export function openDirectory(http: HttpClient, config: Ports, logger: Logger): PeerDirectory {
+  const offersPlainText =
+    !config.listenPeerUrls.every(isTlsUrl) && !config.advertisePeerUrls.every(isTlsUrl);
+  return new PeerDirectory({
+    run: systemEntropy.bytes(8).toString("hex"),
+    transport: httpFacts(http, config.flags["election-timeout"]),
+    // A host that uses only TLS must not trust a response in plain text. Its flags count too,
+    // because a restore may have registered an https URL in a cluster without TLS.
+    mayAsk: (url, self) => isTlsUrl(url) || offersPlainText || !self.peerUrls.every(isTlsUrl),
+    clock: systemClock,
+    logger,
+  });
+}
+
+export function openPlainHost(
+  { name, advertisePeerUrls, dataDirectory, flags }: ServerConfig,
+  parts: Pick<PlainHostOptions, "directory" | "end" | "logger" | "member" | "replaced">,
+): PlainHost {
+  return new PlainHost({
+    ...parts,
+    name,
+    advertisedUrls: advertisePeerUrls,
+    dataDirectory,
+    servesAlone: flags["force-new-cluster"] || flags.replica,
+    electionTimeoutMs: flags["election-timeout"],
+    disk: hostDisk,
+    clock: systemClock,
+    timers: systemTimers,
+    holdingTimers,
+  });
+}
