@@ -4,17 +4,24 @@ import { test } from "node:test";
 import { noteLocation } from "#backup";
 import { hostDisk, lockDirectory } from "#host";
 import { coverage } from "#lineage";
+import type { PeerAnswer } from "./ask-peers.ts";
 import { runDisaster } from "./command.ts";
 import { makeMember, temporary } from "../../../test/support/fixtures/disaster.ts";
 import { readSurvivor } from "./survivor.ts";
 
-async function disaster(...args: string[]) {
+function disaster(...args: string[]) {
+  return disasterWith({ kind: "silent", error: "connection refused" }, ...args);
+}
+
+/** Every peer gives `answer`. */
+async function disasterWith(answer: PeerAnswer, ...args: string[]) {
   let stdout = "";
   let stderr = "";
   const code = await runDisaster(args, {
     stdout: (text) => void (stdout += text),
     stderr: (text) => void (stderr += text),
     isTerminal: false,
+    askPeer: async () => answer,
   });
   return { code, stdout, stderr };
 }
@@ -180,4 +187,24 @@ test("holdfast disaster: control characters in what it reads → none is printed
   const { stdout } = await disaster(directory);
   assert.match(stdout, /recover \$'\S+m\\033\\1332J\\015' --yes/);
   assert.doesNotMatch(stdout + failed.stdout + failed.stderr, /(?!\n)\p{Cc}/u);
+});
+
+test("holdfast disaster: the peers are asked → only those that do not respond are called lost", async (t) => {
+  const directory = `${temporary(t)}/m1`;
+  await makeMember(directory, { members: [1n, 2n, 3n], puts: 4 });
+  const member = { kind: "member", clusterId: 0xc1n, hasLeader: true } as const;
+  const served = await disasterWith(member, directory);
+  assert.equal(served.code, 1);
+  assert.match(served.stdout, /^m2 is running at \S+, and reports a leader[^]*nothing is lost/m);
+  assert.doesNotMatch(served.stdout, /are lost|disaster recover/);
+  for (const [answer, says] of [
+    [{ ...member, hasLeader: false }, /reports no leader[^]*are not here \(m2, m3\)/],
+    [
+      { kind: "unknown", error: "bad certificate" },
+      /m2 may be running.*bad certificate[^]*not here/,
+    ],
+    [{ ...member, clusterId: 7n }, /cluster 7 runs there[^]*are lost \(m2, m3\)/],
+    [{ kind: "silent", error: "no route" }, /m3 does not respond at \S+ \(no route\)[^]*are lost/],
+  ] as const)
+    assert.match((await disasterWith(answer, directory)).stdout, says);
 });

@@ -20,6 +20,7 @@ import {
 } from "#cli";
 import { finishInterrupted, pathsOf } from "#datadir";
 import { DirectoryInUse, type DirectoryLock, explainFileError, hostDisk } from "#host";
+import { askOverNetwork, type AskPeer, askPeers } from "./ask-peers.ts";
 import { compareHashes } from "./compare-hashes.ts";
 import { readBackups } from "./read-backups.ts";
 import { isRecovered, readRecovered, recoverByConsent } from "./recover.ts";
@@ -36,6 +37,7 @@ import {
 import {
   type IntactSurvivor,
   isIntact,
+  isStillServed,
   assessSurvivors,
   type RecoveryAssessment,
 } from "./verdict.ts";
@@ -45,6 +47,8 @@ import { recoverThroughAgent } from "./with-agent.ts";
 export interface DisasterIo extends CliOutput {
   /** Whether stderr, where progress is shown, is a terminal. */
   readonly isTerminal: boolean;
+  /** By default, peers are asked over the network. */
+  readonly askPeer?: AskPeer | undefined;
 }
 
 type DisasterCommand = Command<Invocation<DisasterIo>>;
@@ -126,8 +130,9 @@ Otherwise, run this command on the host whose data you want to keep, while its a
 running. The command shows which writes may be lost, and asks for confirmation. The other hosts then
 move their data aside and rejoin.
 
-For a stopped member, the command only inspects the data directory. To recover that member, run
-"holdfast disaster recover DATA-DIR --yes". See docs/operating/quorum-loss.md.`,
+For a stopped member, the command only inspects the data directory, and asks the other members
+whether they run. To recover that member, run "holdfast disaster recover DATA-DIR --yes". See
+docs/operating/quorum-loss.md.`,
   usageExitCode: Exit.USAGE,
   leadingFlags: [WAL_DIR_FLAG, YES_FLAG],
   commands: [
@@ -151,6 +156,7 @@ export function runDisaster(words: readonly string[], io: DisasterIo): Promise<n
   return runProgram(DISASTER, words, {
     env: io.env ?? {},
     isTerminal: io.isTerminal,
+    askPeer: io.askPeer,
     stdout: (text) => io.stdout(printableLines(text)),
     // Keep a leading carriage return, which progress lines use to overwrite the previous line.
     stderr: (text) => io.stderr(text.replace(/(?!^\r)[^]+/, printableLines)),
@@ -244,9 +250,10 @@ async function inspect(wanted: readonly SurvivorPaths[], io: DisasterIo): Promis
     io.stdout(`To finish the recovery, run:\n\n  ${commandFor(unfinished)}\n`);
     return Exit.SUCCESS;
   }
-  const verdict = await assessWithBackups(survivors, io);
+  const verdict = await assess(survivors, io);
   io.stdout(verdictText(verdict));
-  if (verdict.chosen === undefined || verdict.refusals.length > 0) return Exit.REFUSED;
+  if (verdict.chosen === undefined || verdict.refusals.length > 0 || isStillServed(verdict))
+    return Exit.REFUSED;
   const others = verdict.leftOut?.survivors ?? [];
   io.stdout(
     "To recover it as a single-member cluster with all its data, run:\n\n" +
@@ -255,12 +262,12 @@ async function inspect(wanted: readonly SurvivorPaths[], io: DisasterIo): Promis
   return survivors.every(isIntact) ? Exit.SUCCESS : Exit.REFUSED;
 }
 
-async function assessWithBackups(
-  survivors: readonly Survivor[],
-  io: DisasterIo,
-): Promise<RecoveryAssessment> {
-  const backups = await readBackups(survivors.filter(isIntact), io.env);
-  return assessSurvivors(survivors, await compareHashes(survivors), backups);
+async function assess(survivors: readonly Survivor[], io: DisasterIo): Promise<RecoveryAssessment> {
+  const [backups, peers] = await Promise.all([
+    readBackups(survivors.filter(isIntact), io.env),
+    askPeers(survivors, io.askPeer ?? askOverNetwork),
+  ]);
+  return assessSurvivors(survivors, await compareHashes(survivors), backups, peers);
 }
 
 /**
@@ -307,7 +314,7 @@ async function recoverOne(wanted: readonly SurvivorPaths[], io: DisasterIo): Pro
     io.stdout(`${marked.directory} was already recovered and has not been started since.\n\n`);
     return printRecovered(marked, io);
   }
-  const verdict = await assessWithBackups(survivors, io);
+  const verdict = await assess(survivors, io);
   const { chosen, leftOut } = verdict;
   if (!chosen || !leftOut || verdict.refusals.length > 0) return refuse(survivors, verdict, io);
   io.stdout(`${survivorText(chosen)}\n${verdictText(verdict)}`);

@@ -8,10 +8,18 @@ import type { Survivor } from "./survivor.ts";
 import {
   type IntactSurvivor,
   isIntact,
+  isStillServed,
   type LeftOut,
+  type Missing,
   nameOf,
   type RecoveryAssessment,
 } from "./verdict.ts";
+
+const STILL_SERVED = [
+  "The cluster is running, so nothing is lost: start this member as it is.",
+  "A recovery would not stop the cluster. At this member's address, the recovered data would",
+  "refuse clients until you choose a side. At another address, it would be a separate cluster.",
+];
 
 export function survivorText(survivor: Survivor): string {
   const { directory, walDirectory, log, store, members, faults } = survivor;
@@ -67,15 +75,12 @@ function integrityOf(survivor: Survivor): string {
   return `intact: all store and WAL checksums verified${end}`;
 }
 
-export function verdictText({
-  chosen,
-  refusals,
-  warnings,
-  missing,
-  leftOut,
-}: RecoveryAssessment): string {
-  const lines: string[] = [];
-  if (chosen !== undefined && missing !== undefined && leftOut !== undefined) {
+export function verdictText(assessment: RecoveryAssessment): string {
+  const { chosen, refusals, warnings, missing, leftOut } = assessment;
+  const lines = missing?.asked.map(answerText) ?? [];
+  if (lines.length > 0) lines.push("");
+  if (isStillServed(assessment)) lines.push(...STILL_SERVED, "");
+  else if (chosen !== undefined && missing !== undefined && leftOut !== undefined) {
     const { log } = chosen;
     const discarded = leftOutLines(leftOut);
     const isNewest = discarded.length === 0;
@@ -94,6 +99,20 @@ export function verdictText({
   if (warnings.length + refusals.length > 0) lines.push("");
   lines.push("");
   return lines.join("\n");
+}
+
+function answerText({ name, url, answer }: Missing["asked"][number]): string {
+  switch (answer.kind) {
+    case "member":
+      return `${name} is running at ${url}, and reports ${answer.hasLeader ? "a" : "no"} leader.`;
+    case "silent":
+      return `${name} does not respond at ${url} (${answer.error}).`;
+    case "unknown":
+      return (
+        `WARNING: ${name} may be running. Something listens at ${url}, but does not answer this ` +
+        `command, which has no peer certificate (${answer.error}). Check it with "holdfast health".`
+      );
+  }
 }
 
 function leftOutLines({ lines, survivors, backups }: LeftOut): string[] {
@@ -120,11 +139,12 @@ function missingLines({
 }): string[] {
   const { log } = chosen;
   const lost = missing.lost.length === 0 ? "none" : missing.lost.join(", ");
+  const isLost = missing.asked.every(({ answer }) => answer.kind === "silent");
   const isMajority = missing.lost.length >= quorumSize(missing.voters);
   const lines = missing.mayBeMissing
     ? [
         `every acknowledged write after index ${log.lastIndex}: ${missing.lost.length} of ` +
-          `${missing.voters} voting members are lost (${lost}),`,
+          `${missing.voters} voting members are ${isLost ? "lost" : "not here"} (${lost}),`,
         isMajority
           ? "a majority that may have committed writes which never reached this " +
             "member. The number of"
@@ -132,8 +152,8 @@ function missingLines({
         `such writes is unknown; the last entry here was written at ${timeText(log.lastWriteMs)}`,
       ]
     : [
-        `nothing: ${missing.present} of ${missing.voters} voting members are here (lost: ` +
-          `${lost}), so every acknowledged`,
+        `nothing: ${missing.present} of ${missing.voters} voting members are here ` +
+          `(${isLost ? "lost" : "others"}: ${lost}), so every acknowledged`,
         "write is on at least one of them, and the most advanced one has all of them",
       ];
   if (isMajority && chosen.currentAtMs !== undefined) {

@@ -96,6 +96,7 @@ test("assessSurvivors: writes may be missing when a majority of the voters is lo
     voters: 3,
     present: 1,
     lost: ["m1", "m3"],
+    asked: [],
     mayBeMissing: true,
     known: 0,
     unconfirmed: 4,

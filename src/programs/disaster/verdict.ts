@@ -18,6 +18,7 @@ import {
   type OtherSides,
   otherSides,
 } from "#recovery";
+import type { AskedPeer, PeerAnswer } from "./ask-peers.ts";
 import type { SeenBackups } from "./read-backups.ts";
 import { factsOf } from "./stopped-facts.ts";
 import type { LogFacts, StoreFacts, Survivor } from "./survivor.ts";
@@ -51,6 +52,12 @@ export interface Missing {
   readonly present: number;
   /** The names (or IDs) of the other voters. */
   readonly lost: readonly string[];
+  /** What those of them said whose directory was not given. Only one that is silent is lost. */
+  readonly asked: readonly {
+    readonly name: string;
+    readonly url: string;
+    readonly answer: PeerAnswer;
+  }[];
   /**
    * Whether acknowledged writes may be lost: a majority of the voters is lost, `known` is above 0,
    * or a survivor that is marked as corrupt has a more advanced log than the chosen one.
@@ -91,6 +98,7 @@ export function assessSurvivors(
   survivors: readonly Survivor[],
   disagreement: HashDisagreement | undefined,
   backups: SeenBackups = { timelines: [], errors: [] },
+  peers: readonly AskedPeer[] = [],
 ): RecoveryAssessment {
   const intact = survivors.filter(isIntact);
   const refusals = [...refuseMixedDirectories(survivors), ...refuseDisagreement(disagreement)];
@@ -109,7 +117,7 @@ export function assessSurvivors(
     };
   }
   const leftOut = leftOutBy(chosen, survivors, backups);
-  const missing = missingFrom(chosen, sameTimeline(chosen, intact));
+  const missing = missingFrom(chosen, sameTimeline(chosen, intact), peers);
   const majority = quorumSize(missing.voters);
   if (missing.present >= majority) refusals.push(noNeed(missing));
   const unread = backups.errors.map(
@@ -133,7 +141,8 @@ function leftOutBy(
   const survivors = all.filter(({ directory }) => sides.names.includes(directory));
   const stored = all.map(({ store }) => store?.revision ?? 0);
   const revisionSeen = Math.max(highestRevision(hosts, timelines), ...stored);
-  return { ...sides, survivors, backups, revisionSeen };
+  // Stopped members show no side that serves, so this is no choice against their cluster.
+  return { ...sides, replaces: [], survivors, backups, revisionSeen };
 }
 
 export function mostAdvanced(among: readonly IntactSurvivor[]): IntactSurvivor | undefined {
@@ -194,7 +203,11 @@ function compareProgress(a: LogFacts, b: LogFacts): number {
   return a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex;
 }
 
-function missingFrom(chosen: IntactSurvivor, intact: readonly IntactSurvivor[]): Missing {
+function missingFrom(
+  chosen: IntactSurvivor,
+  intact: readonly IntactSurvivor[],
+  peers: readonly AskedPeer[],
+): Missing {
   const voters = chosen.members.filter(({ isLearner }) => !isLearner);
   const lost = lostVoters(factsOf(chosen).member, intact.map(factsOf));
   const committed = Math.max(
@@ -206,10 +219,27 @@ function missingFrom(chosen: IntactSurvivor, intact: readonly IntactSurvivor[]):
     voters: voters.length,
     present: voters.length - lost.length,
     lost: lost.map(({ id, name }) => name || id).sort(),
+    asked: voters.flatMap((row) => {
+      const { url = "", answer } = peers.find(({ id }) => id === row.id) ?? {};
+      return answer === undefined
+        ? []
+        : { name: nameOf(row), url, answer: ownAnswer(chosen, answer) };
+    }),
     mayBeMissing: lost.length >= quorumSize(voters.length) || known > 0 || isBehind,
     known,
     unconfirmed: chosen.log.lastIndex - chosen.log.commit,
   };
+}
+
+/** A member of another cluster at a voter's address shows that the voter does not run there. */
+function ownAnswer({ log }: IntactSurvivor, answer: PeerAnswer): PeerAnswer {
+  if (answer.kind !== "member" || answer.clusterId === log.clusterId) return answer;
+  return { kind: "silent", error: `cluster ${formatId(answer.clusterId)} runs there` };
+}
+
+/** Whether the cluster was found running with a leader, so that there is nothing to recover. */
+export function isStillServed({ missing }: RecoveryAssessment): boolean {
+  return missing?.asked.some(({ answer }) => answer.kind === "member" && answer.hasLeader) === true;
 }
 
 /** The member's name, or its ID if it has not published a name yet. */
