@@ -11,6 +11,8 @@ import { confirmedRead, type Probe } from "./probe.ts";
  * previous probe.
  */
 const PROBE_WAIT_MS = 1_000;
+/** An error may quote a peer's response. */
+const ERROR_CHARS_MAX = 200;
 
 export interface MemberStateOptions extends Probe {
   readonly serverVersion: string;
@@ -61,13 +63,16 @@ export class MemberStateReader {
         inUseBytes: status.dbSizeInUseBytes,
         quotaBytes: status.quotaBytes,
       },
-      links: peers().map(({ id, isActive, baseRoundTripMs, clockDifferenceSeconds }) => ({
-        id: id.toString(16),
-        isConnected: isActive,
-        roundTripSeconds: baseRoundTripMs && baseRoundTripMs / 1000,
-        // Omit the clock difference of a disconnected peer, because the measurement is stale.
-        clockSeconds: isActive ? clockDifferenceSeconds : undefined,
-      })),
+      links: peers().map(
+        ({ id, isActive, dialError, baseRoundTripMs, clockDifferenceSeconds }) => ({
+          id: id.toString(16),
+          isConnected: isActive,
+          ...(!isActive && dialError && { error: dialError.slice(0, ERROR_CHARS_MAX) }),
+          roundTripSeconds: baseRoundTripMs && baseRoundTripMs / 1000,
+          // Omit the clock difference of a disconnected peer, because the measurement is stale.
+          clockSeconds: isActive ? clockDifferenceSeconds : undefined,
+        }),
+      ),
       // Replace Infinity, which JSON cannot represent, with the largest finite number.
       fsyncSeconds: fsyncSeconds && Math.min(fsyncSeconds, Number.MAX_VALUE),
       electionTimeoutMs,

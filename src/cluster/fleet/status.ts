@@ -67,8 +67,8 @@ export interface FleetStatus {
 
 export const NO_LEADER = blocked(
   "quorum",
-  "the cluster has no leader; start its hosts or, if a majority is lost for good, run " +
-    '"holdfast disaster" on a surviving member',
+  "no host that responds is the leader; start the others or, if a majority is lost for good, " +
+    'run "holdfast disaster" on a surviving member',
 );
 
 /**
@@ -222,7 +222,7 @@ export function reasonNotToStop(
 ): string | undefined {
   if (memberId === undefined) return undefined;
   const own = status.hosts.find((host) => host.memberId === memberId);
-  if (status.leader === undefined) return "the cluster has no leader";
+  if (status.leader === undefined) return "no host that responds is the leader";
   if (own === undefined || own.role === "learner" || own.role === "replica") return undefined;
   const restarting = status.restart?.current;
   if (restarting !== undefined && !isRunOn(restarting, own)) {

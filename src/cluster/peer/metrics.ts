@@ -10,6 +10,7 @@ const SNAPSHOT_BOUNDS = exponentialBounds(0.1, 2, 10);
 export class TransportMetrics implements PeerMetrics, PeerTraffic {
   readonly id: bigint;
   isActive = false;
+  dialError: string | undefined;
   streams = 0;
   readonly sentBytes = new Counter();
   readonly receivedBytes = new Counter();

@@ -109,6 +109,7 @@ export class Peer {
     const events = {
       onUp: (reader: StreamReader) => {
         this.#wasUp = true;
+        this.metrics.dialError = undefined;
         this.#context.logger.info(ESTABLISHED, this.#fields(reader.kind));
         this.#changed();
       },
@@ -117,6 +118,7 @@ export class Peer {
         this.#context.logger.info("lost a stream from a peer", this.#fields(reader.kind, reason));
         this.#changed();
       },
+      onDialFailed: (reason: string) => void (this.metrics.dialError = reason),
       onRefused: () => this.#onRefused(),
       onMessage: (message: Message) => {
         if (message.type === MessageType.APP) this.metrics.appendsReceived += 1;

@@ -32,6 +32,7 @@ import { HEADER, parseId, supportsStreams } from "./versions.ts";
 export interface StreamReaderEvents {
   onUp(reader: StreamReader): void;
   onDown(reader: StreamReader, reason: string): void;
+  onDialFailed(reason: string): void;
   /** Called when a dial is refused because nothing listens at the peer's URL. */
   onRefused(): void;
   onMessage(message: Message): void;
@@ -215,6 +216,7 @@ export class StreamReader {
     const { events, id, picker } = this.#options;
     const reason = reasonOf(error);
     this.hasFailed = true;
+    events.onDialFailed(reason);
     if (reason !== this.#lastWarning) {
       this.#lastWarning = reason;
       this.#context.logger.warn("cannot open a stream", {

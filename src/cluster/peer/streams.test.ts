@@ -347,6 +347,19 @@ test("Peer: outbound streams alone do not count as connected (PE-34, CL-04)", as
   assert.equal(rowOf(a, b)?.isActive, false);
 });
 
+test("Peer: a dial fails → its error is kept until a stream is up", async (t) => {
+  const a = await startTestMember(t, 0xan);
+  const b = await startTestMember(t, 0xbn);
+  b.route = (_request, response) => response.send(503, {}, "starting");
+  a.peers.network.add(b.id, [b.url]);
+  b.peers.network.add(a.id, [a.url]);
+  await a.log.line("cannot open a stream");
+  assert.match(rowOf(a, b)?.dialError ?? "", /503.*starting/);
+  b.route = b.peers.handle;
+  await a.log.until(() => streamsOf(a, b.id) === 4);
+  assert.equal(rowOf(a, b)?.dialError, undefined);
+});
+
 function rowOf(member: TestMember, other: TestMember) {
   return member.peers.metrics().find((row) => row.id === other.id);
 }

@@ -33,6 +33,8 @@ export type LinkReport = Infer<typeof LINK>;
 const LINK = object({
   id: hexId,
   isConnected: boolean,
+  /** Why the member's last dial failed, if it is not connected. Absent up to 0.7.0. */
+  error: string.optional(),
   roundTripSeconds: number.optional(),
   /** The peer's clock minus the reporting member's clock. */
   clockSeconds: number.optional(),

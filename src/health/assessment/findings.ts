@@ -23,6 +23,7 @@ const LAG_ENTRIES_MAX = 1_000;
  * lags during an election.
  */
 const REPLICA_LAG_SECONDS_MAX = 10;
+const SILENCE = /(ECONNREFUSED|ECONNRESET|ETIMEDOUT)$/;
 
 /** Returns the findings that come from comparing the members' leader priorities and client URLs. */
 export function clusterFindings(
@@ -187,7 +188,8 @@ function presenceFindings(
     }
     const { state, note } = absence?.idle ?? {};
     const host = state === undefined || state === "empty" ? state : "stopped";
-    const facts = { name, id, place: placeOf(clusterReport), ...situation, host, note } as const;
+    const place = placeOf(clusterReport);
+    const facts = { name, id, place, ...situation, host, note, ...causeIn(absence) } as const;
     if (member.isReplica === true) return [diagnose("replica-unreachable", facts)];
     return [
       diagnose("unreachable", {
@@ -217,6 +219,12 @@ function presenceFindings(
     diagnose("check-failed", { name, detail, ...(isStalledVoter && { isStalledVoter }) }),
     ...found,
   ];
+}
+
+/** The error of the request to a host, if it says more than that the host does not respond. */
+function causeIn(absence: Absence | undefined): { cause?: string } {
+  const isNamed = /: [A-Z][A-Z_]+$/.test(absence?.text ?? "");
+  return absence && isNamed && !SILENCE.test(absence.text) ? { cause: absence.text } : {};
 }
 
 /** The findings for a host that is running but has provided no health report. */

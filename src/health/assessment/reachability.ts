@@ -14,6 +14,12 @@ function reaches({ id, report }: Host, to: Host): boolean | undefined {
   return report?.member?.links.find((link) => link.id === to.id)?.isConnected;
 }
 
+/** The errors with which the members of `from` have failed to dial those of `to`. */
+function dialErrors(from: readonly Host[], to: readonly Host[]): string[] {
+  const links = from.flatMap(({ report }) => report?.member?.links ?? []);
+  return links.flatMap(({ id, error }) => (error && to.some((one) => one.id === id) ? error : []));
+}
+
 /** Whether the host should accept connections, so that a missing one indicates a network fault. */
 function isConnectable(host: Host, hosts: readonly Host[]): boolean {
   const { role, work, report, absence } = host;
@@ -100,7 +106,9 @@ export class Reachability {
     }
     return cuts.map(({ these, those }) => {
       const isInbound = these.every((a) => those.every((b) => reaches(a, b) && !reaches(b, a)));
+      const errors = new Set([...dialErrors(these, those), ...dialErrors(those, these)]);
       return diagnose("partition", {
+        ...(errors.size > 0 && { errors: [...errors].sort() }),
         ...{ name: "", place, ...groupOf(these, this.#hosts), from: groupOf(those, this.#hosts) },
         peer: those.length === 1 ? those[0]?.name : undefined,
         evidence: isInbound ? "inbound" : "links",

@@ -49,6 +49,12 @@ export interface Absent extends AbsentHostFacts {
   /** Set if the member's agent responds, but has no data or keeps the member stopped. */
   readonly host?: "empty" | "stopped" | undefined;
   readonly note?: string | undefined;
+  /** The error of the request to the host, unless that was refused or timed out. */
+  readonly cause?: string;
+}
+
+function withCause(problem: string, { cause }: Absent): string {
+  return cause === undefined ? problem : `${problem} (${cause})`;
 }
 
 function groupText({ hosts = [], zone }: Partial<Group>): string {
@@ -123,10 +129,12 @@ export interface Partition extends Group {
   readonly peer?: string | undefined;
   /** Whether the partition reduces the cluster's failure tolerance. */
   readonly affectsVoters: boolean;
+  /** The errors with which the members' dials have failed, if they report any. */
+  readonly errors?: readonly string[];
 }
 
 function partition(facts: Facts<Partition>): RunbookRow {
-  const { evidence, affectsVoters } = facts;
+  const { evidence, affectsVoters, errors = [] } = facts;
   const [these, those] = [groupText(facts), groupText(facts.from)];
   const make = affectsVoters ? error : warning;
   const risk = affectsVoters
@@ -141,10 +149,12 @@ function partition(facts: Facts<Partition>): RunbookRow {
         `(docs/operating/${facts.place?.isFleet === true ? "fleet" : "cluster"}.md)`,
     );
   }
-  return make(
+  const problem =
     evidence === "inbound"
       ? `the peer port of ${these} accepts no connections from ${those}`
-      : `there is no connection between ${these} and ${those}, although both sides are running`,
+      : `there is no connection between ${these} and ${those}, although both sides are running`;
+  return make(
+    errors.length === 0 ? problem : `${problem} (${errors.join("; ")})`,
     risk,
     "check the network, the firewall and the TLS files between their peer URLs; stop no member " +
       "until they reach each other",
@@ -283,7 +293,7 @@ export const REACH_STATES = {
     return (
       planned(facts) ??
       withoutMember(facts, error, REDUNDANCY) ??
-      error("it does not respond", REDUNDANCY, ifLost(facts, succession(facts)))
+      error(withCause("it does not respond", facts), REDUNDANCY, ifLost(facts, succession(facts)))
     );
   }),
   /**
@@ -298,7 +308,7 @@ export const REACH_STATES = {
       planned(facts) ??
       withoutMember(facts, warning, risk) ??
       warning(
-        "this replica does not respond",
+        withCause("this replica does not respond", facts),
         risk,
         ifLost(facts, `if it is lost, run \`${remove}\``),
       )

@@ -1,5 +1,5 @@
 /** Problems that are diagnosed from a member's settings. */
-import { related } from "./relations.ts";
+import { REFUSAL_EFFECTS, related } from "./relations.ts";
 import { type Facts, list, warning } from "./row.ts";
 
 const TRANSITION_PAGE = "docs/operating/tls.md#move-a-running-cluster";
@@ -53,12 +53,17 @@ export const SETTING_STATES = {
       "repair the files, which needs no restart",
     ),
   /** A member's certificate has expired or will expire soon. See [TLS](docs/operating/tls.md). */
-  "certificate-expiring": ({ file, expiry }: Facts<{ file: string; expiry: string }>) =>
-    warning(
-      `its certificate ${file} ${expiry}`,
-      "after that time nobody can open a new connection to that port",
-      "replace the certificate and its key, which needs no restart",
-    ),
+  "certificate-expiring": related(
+    ({ isCutOff }) => (isCutOff ? { explains: REFUSAL_EFFECTS } : {}),
+    ({ file, expiry, isCutOff }: Facts<{ file: string; expiry: string; isCutOff?: true }>) =>
+      warning(
+        `its certificate ${file} ${expiry}`,
+        isCutOff
+          ? "its peers refuse every new connection with it"
+          : "after that time nobody can open a new connection to that port",
+        "replace the certificate and its key, which needs no restart",
+      ),
+  ),
   /** The certificate of a connected client has expired or will expire soon. */
   "client-certificate-expiring": ({
     count,

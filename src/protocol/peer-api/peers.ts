@@ -357,6 +357,8 @@ export interface PeerMetrics {
   readonly id: bigint;
   /** Whether at least one stream on which the peer sends to this member is up. */
   readonly isActive: boolean;
+  /** Why the last dial to the peer failed. Undefined if none has since a stream last came up. */
+  readonly dialError?: string | undefined;
   /** Open streams: up to two dialed by this member and two by the peer. */
   readonly streams: number;
   readonly sentBytes: Counter;

@@ -60,7 +60,7 @@ test("two sites: a switchover, then the loss of the voters' site and its return"
     await east[0].kill();
     await fleet.until("h1 is down", ({ hosts }) => hosts[0]?.health === "down");
     const { code, stderr } = await run("holdfast ctl fleet voter-zones east");
-    assert.match(stderr, /h1 is down or catching up/);
+    assert.match(stderr, /h1 is down, cut off or catching up/);
     assert.notEqual(code, 0);
     sites.start(east[0]);
     await sites.settledAt(west);

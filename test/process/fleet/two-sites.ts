@@ -42,7 +42,7 @@ export async function startTwoSites(t: TestContext, size: number) {
         const { code, stdout, stderr } = await run(commandsUnder(PAGE, "Switch over"));
         output = stdout;
         // On a busy machine, a replica may lag for a moment.
-        assert.ok(code === 0 || /is down or catching up/.test(stderr), stderr);
+        assert.ok(code === 0 || /is down, cut off or catching up/.test(stderr), stderr);
         return code === 0;
       };
       await poll("the switchover", isDone, WAIT_TIMEOUT_MS);

@@ -78,7 +78,7 @@ function setVoterZones(zones: readonly string[], view: FleetView): PlanStep {
   const inside = members.filter((member) => isInside(member) && !member.isDrained);
   const causes = inside.flatMap((member) => {
     if (member.unfitness !== undefined) return `${member.name} cannot vote: ${member.unfitness}`;
-    if (!isHealthy(member)) return `${member.name} is down or catching up`;
+    if (!isHealthy(member)) return `${member.name} is down, cut off or catching up`;
     return missingLinks(member.agent, inside) ?? [];
   });
   const ready = inside.length - causes.length + standbys.filter(isInside).length;

@@ -157,7 +157,7 @@ function requireQuorum(voters: readonly FleetMemberView[]): FleetPlan | undefine
   if (voters.length - down.length >= quorumSize(voters.length)) return undefined;
   return blocked(
     "quorum",
-    `no quorum: ${down.length} of ${voters.length} voters are down${hungText(down)}`,
+    `no quorum: ${down.length} of ${voters.length} voters are down or cut off${hungText(down)}`,
   );
 }
 
@@ -205,7 +205,7 @@ function awaitTlsTransition({ hosts }: FleetView, { dead }: Voters): FleetPlan |
     return undefined;
   }
   const text =
-    `${namesOf(dead)} is down, and is not replaced while the hosts differ in ` +
+    `${namesOf(dead)} is down or cut off, and is not replaced while the hosts differ in ` +
     "--cluster-secret-file or --tls-transition; start it with both flags, or " +
     "drain it if it is lost";
   return blocked("tls-transition", text);

@@ -163,7 +163,7 @@ test("planCommand: voter zones change only if enough members there are ready", (
   assert.equal(set("a:e x:w y:w:down", ["w"], WEST), undefined);
   assert.deepEqual(set(VOTERS, []), { voterZones: [], voterZonesUntil: 9 });
   const refusals: [string, string[], RegExp][] = [
-    [`${VOTERS} ${REPLICAS},behind`, ["w"], /has 2 ready; z is down or catching up/],
+    [`${VOTERS} ${REPLICAS},behind`, ["w"], /has 2 ready; z is down, cut off or catching up/],
     [`${VOTERS} x:w:learner y:w:learner z:w:standby`, ["w"], /has 2 ready; start more hosts/],
     [`${VOTERS} ${REPLICAS},small`, ["w"], /has 2 ready; z cannot vote: too small/],
     [`${VOTERS} ${REPLICAS}`, ["e", "west"], /no host is in zone "west"/],

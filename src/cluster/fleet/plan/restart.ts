@@ -58,7 +58,7 @@ export function nextRestart(view: FleetView): FleetPlan | undefined {
   const unhealthy = view.members.filter((member) => !isHealthy(member) && !member.isReplica);
   const dead = unhealthy.filter((member) => isDead(member, view));
   if (dead.length > 0)
-    return stop(restart, `${namesOf(dead)} is down, and no standby can replace it`);
+    return stop(restart, `${namesOf(dead)} is down or cut off, and no standby can replace it`);
   if (unhealthy.length > 0) {
     return blocked(
       "quorum",

@@ -54,6 +54,16 @@ function inFleet(
   };
 }
 
+test("health: members report why their dials fail → the partition names those errors", async () => {
+  const down = (id: string, error: string) => ({ id, isConnected: false, error });
+  const up = { id: "1", isConnected: true };
+  const fakes = members(3, "", {
+    b: { more: { links: [up, down("3", "CERT_HAS_EXPIRED")] } },
+    c: { more: { links: [up, down("2", "ECONNRESET")] } },
+  });
+  assert.match(await causeOf(fakes), /are running \(CERT_HAS_EXPIRED; ECONNRESET\)/);
+});
+
 test("health: broken links → the tolerance is that of the worst failures, and each cut is one cause", async () => {
   for (const [count, cuts, tolerance, causes] of [
     [3, "", 1, 0],
@@ -188,6 +198,23 @@ test("health: a leader of 0.5.0 restarts a host → progress, but only for that 
   };
   assert.match(await awaiting("c"), /^c: the fleet is restarting it/);
   assert.match(await awaiting("b"), /^c: it does not respond/);
+});
+
+test("health: the peers' requests to a member fail with an error of their own → it is named", async () => {
+  const fakes = members(3, "ac bc", { c: { state: "silent" } });
+  const failingWith = (code: string) => {
+    const absence = { kind: "silent", text: `http://c:2380: ${code}` };
+    const get = async (url: string): Promise<string> => {
+      const page = await clusterReaderOf(fakes).get(url);
+      if (!url.includes("/health/cluster")) return page;
+      return JSON.stringify(
+        JSON.parse(page, (key, value) => (key === "absence" ? absence : value)),
+      );
+    };
+    return causeOf(fakes, { get });
+  };
+  assert.match(await failingWith("ENOTFOUND"), /^c: it does not respond \(\S+ ENOTFOUND\)\./);
+  assert.match(await failingWith("ETIMEDOUT"), /^c: it does not respond\./);
 });
 
 test("health: a voter is cut off from the leader alone → the leader's zone may be lost", async () => {

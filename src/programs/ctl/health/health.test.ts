@@ -627,6 +627,17 @@ test("waitingMembers: reports members that are running but waiting for a quorum"
   ]);
 });
 
+test("waitingMembers: a member that has no leader because of a fork → the fork, and no advice to start others", async () => {
+  const side = (name: string) => ({ hosts: [name], revision: 2, writes: 1 });
+  const fork = diagnose("history-fork", { name: "", ours: side("a"), theirs: side("b") });
+  const details = { clusterId: "c1", revision: 2, findings: [], warnings: [fork] };
+  const get = async (url: string): Promise<string> =>
+    JSON.stringify(url.endsWith("/health") ? { reason: "RAFT NO LEADER" } : details);
+  assert.deepEqual(await waitingMembers({ ...clusterReaderOf([]), get }, ["http://a:1"]), [
+    findingText(fork),
+  ]);
+});
+
 test("health: a leaderless member of another cluster at a member's address → reported as such", async () => {
   const withDetails = async (page: object) => {
     const reader = clusterReaderOf(

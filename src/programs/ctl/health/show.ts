@@ -168,5 +168,5 @@ export function failureLines(
   const lines = failures.map(
     (one, at) => one.message + (waiting[at]?.length ? "" : tlsHintOf(one)),
   );
-  return [...lines, ...waiting.flat()];
+  return [...lines, ...new Set(waiting.flat())];
 }

@@ -40,7 +40,7 @@ export function tlsFileFindings(
   return [
     ...secretFileFindings(name, peerPorts.secret),
     ...ownCertificateFindings(name, clientTls.files && ports.tls, Date.now()),
-    ...ownCertificateFindings(name, peerTls.files && peerPorts.tls, Date.now()),
+    ...ownCertificateFindings(name, peerTls.files && peerPorts.tls, Date.now(), true),
   ];
 }
 

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { ClientCertificates, TlsMaterial } from "#host";
 import { Authority, newSecretFile } from "#host/pki";
+import { relationsOf } from "#runbook";
 import { RecordingLogger } from "../../../../test/support/fixtures/peer.ts";
 import { temporaryDirectory } from "../../../../test/support/harness/process.ts";
 import { clientCertificateFindings, ownCertificateFindings } from "./certificate-findings.ts";
@@ -55,4 +56,9 @@ test("ownCertificateFindings: a month before it expires → a finding that names
   const [finding] = ownCertificateFindings("m1", tls, START_MS + 336 * DAY_MS);
   assert.equal(finding?.state, "certificate-expiring");
   assert.match(finding.problem, /cert\.pem expires on 2031-01-01/);
+
+  const explained = (day: number, isForPeers: boolean) =>
+    relationsOf(ownCertificateFindings("m1", tls, START_MS + day * DAY_MS, isForPeers)[0]).explains;
+  assert.ok(explained(366, true)?.includes("partition"), "it is the cause, not the network");
+  assert.deepEqual([explained(336, true), explained(366, false)], [undefined, undefined]);
 });

@@ -32,6 +32,7 @@ export function ownCertificateFindings(
   name: string,
   tls: TlsMaterial | undefined,
   nowMs: number,
+  isForPeers = false,
 ): Finding[] {
   const due = tls?.expiring(nowMs);
   if (due === undefined) return [];
@@ -39,5 +40,6 @@ export function ownCertificateFindings(
   // handshake, and a peer port may see none for months.
   void tls?.refresh();
   const expiry = expiryText(due.expiresAtMs, nowMs);
-  return [diagnose("certificate-expiring", { name, file: due.file, expiry })];
+  const cutOff = isForPeers && due.expiresAtMs < nowMs ? ({ isCutOff: true } as const) : {};
+  return [diagnose("certificate-expiring", { name, file: due.file, expiry, ...cutOff })];
 }
