@@ -2,6 +2,7 @@
 import type { Mutant } from "./mutant.ts";
 
 const GATE = "src/state/lineage/gate.ts";
+const SIDES = "src/cluster/recovery/sides.ts";
 const VERDICT = "src/cluster/recovery/verdict.ts";
 
 export const TIMELINES: readonly Mutant[] = [
@@ -129,5 +130,89 @@ export const TIMELINES: readonly Mutant[] = [
       },
     ],
     trial: { kind: "histories", scope: "volumes-no-agents" },
+  },
+  {
+    name: "split-newcomer-stops-serving-side",
+    story: "Holdfast 0.7: old hosts that booted again fenced the cluster that clients were using.",
+    patches: [{ file: SIDES, search: "serviceOf(a) - serviceOf(b)", replace: "0" }],
+    trial: { kind: "histories", scope: "wrong-restore-no-agents" },
+  },
+  {
+    name: "split-offline-recovery-stops-serving-side",
+    story: "Holdfast 0.7: the recovery of a stopped member stopped the majority, unseen.",
+    patches: [
+      {
+        file: "src/cluster/recovery/succession.ts",
+        search: "own.every((host) => isChosen(other, host))",
+        replace: "true",
+      },
+    ],
+    trial: { kind: "histories", scope: "wrong-recovery-no-agents" },
+  },
+  {
+    name: "split-choice-ignored",
+    story: "The side that serves goes on after an operator has chosen the other.",
+    patches: [
+      {
+        file: "src/cluster/recovery/hosts.ts",
+        search: "if (!wasPreferred(host, other)) return false;",
+        replace: "if (!isSameCluster(host.cluster, other.cluster)) return false;",
+      },
+    ],
+    trial: { kind: "histories", scope: "wrong-recovery-some-agents" },
+  },
+  {
+    name: "split-most-voters-win",
+    story: "Holdfast 0.7: of two equal sides, the one with more of the old voters served.",
+    patches: [
+      {
+        file: SIDES,
+        search: "claimOf(a.head, b.head) - claimOf(b.head, a.head)",
+        replace: "a.hosts.length - b.hosts.length",
+      },
+    ],
+    trial: { kind: "histories", scope: "wrong-restore-no-agents" },
+  },
+  {
+    name: "split-fence-outlives-reason",
+    story: "Holdfast 0.7: hosts stayed replaced after the recovery had been undone.",
+    patches: [{ file: VERDICT, search: "isUndone(self, others) ||", replace: "" }],
+    trial: { kind: "histories", scope: "undone-recovery-no-agents" },
+  },
+  {
+    name: "split-depends-on-leader",
+    story: "Holdfast 0.7: a side noticed the other only if it knew the host that led it.",
+    patches: [
+      {
+        file: "src/cluster/recovery/split.ts",
+        search: "hasLeader(host) && !ours",
+        replace: "isLeader(host) && !ours",
+      },
+    ],
+    trial: { kind: "histories", scope: "forgotten-hosts-no-agents" },
+  },
+  {
+    name: "split-nobody-is-incumbent",
+    story: "The supervisor never counts its member as serving, so a restart moves the clients.",
+    patches: [
+      {
+        file: "src/cluster/recovery/fence.ts",
+        search: "untilMs - sinceMs >= this.#startMs",
+        replace: "false",
+      },
+    ],
+    trial: { kind: "test", file: "test/simulated/fleet/sim.test.ts", name: "operator's mistakes" },
+  },
+  {
+    name: "split-plain-member-beside-agents",
+    story: "Holdfast 0.7: agents and members without one did not fence each other.",
+    patches: [
+      {
+        file: "src/cluster/fleet/agent.ts",
+        search: "hosts: () => [...this.hosts(), ...this.#plainHosts()]",
+        replace: "hosts: () => this.hosts()",
+      },
+    ],
+    trial: { kind: "test", file: "test/simulated/fleet/sim.test.ts", name: "operator's mistakes" },
   },
 ];
