@@ -165,7 +165,10 @@ const rows = {
    * [Recovery](docs/operating/recovery.md).
    */
   Corrupt: [Code.DATA_LOSS, "etcdserver: corrupt cluster"],
-  /** The member is being repaired from a peer. Retry on another member. */
+  /**
+   * The member is being repaired from a peer, or is
+   * [fenced](docs/operating/split-brain.md#fencing). Retry on another member.
+   */
   MemberQuarantined: [Code.UNAVAILABLE, "etcdserver: member is quarantined, its data is in doubt"],
   // On this exact error text, etcd's Go client retries even a write. See api/rpc/failover/.
   /**
