@@ -17,7 +17,7 @@ test("two sites: a switchover, then the loss of the voters' site and its return"
   await t.test(
     "a switchover keeps the cluster's identity, writes, locks and watches",
     async (t) => {
-      const session = await client.session({ ttl: 30 });
+      const session = await client.session({ ttlSeconds: 30 });
       const lock = await client.lock("mutex", session);
       const before = (await client.kv.put("before", "")).header;
       const watch = client.watch("load/", { prefix: true });
