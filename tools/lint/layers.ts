@@ -98,6 +98,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   "metrics-and-probes": { uses: ["load"], never: API },
 
   client: { only: ["base", "io", "host", "protocol"] },
+  "auth-methods": { uses: ["client"], only: ["wire"] },
   cli: { uses: ["client"], only: ["base", "host"], ...PROCESS },
   "health-report": { uses: ["client"], only: ["base", "schema", "health"] },
   "key-view": { uses: ["client"], only: ["base"] },
@@ -278,6 +279,7 @@ export const SUITES: Readonly<Record<string, string>> = {
   backup: "src/cluster/backup/*/",
   assessment: "src/programs/ctl/health/",
   verdict: "src/programs/ctl/health/",
+  "auth-methods": "test/process/console/",
   "health-report": "src/programs/ctl/health/",
   "key-view": "src/programs/ctl/keys/",
   pki: "src/programs/pki/",

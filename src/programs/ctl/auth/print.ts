@@ -3,7 +3,7 @@ import type { Printable } from "../context.ts";
 import { headerFields, headerJson, type PrintStyle } from "../print/header.ts";
 import { type GoJson, goJson, omitEmpty } from "../print/json.ts";
 import { bytesFromLatin1, endOfPrefix, latin1FromBytes, quote } from "#base";
-import type { Answer, NamesAnswer, Permission, RoleAnswer, StatusAnswer } from "./methods.ts";
+import type { Answer, NamesAnswer, Permission, RoleAnswer, StatusAnswer } from "#auth-methods";
 
 /** Formats the response to an auth change. `line` is what the simple output format prints. */
 export function printDone(answer: Answer, line: string, style: PrintStyle): Printable {

@@ -1,6 +1,6 @@
 /** `auth enable`, `disable` and `status` (CT-22). */
 import { isRefusal } from "#client";
-import { AUTH } from "../auth/methods.ts";
+import { AUTH } from "#auth-methods";
 import { printStatus } from "../auth/print.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";

@@ -1,5 +1,5 @@
 /** `role add`, `delete`, `get`, `list`, `grant-permission` and `revoke-permission` (CT-24). */
-import { AUTH, type KeyRange } from "../auth/methods.ts";
+import { AUTH, type KeyRange } from "#auth-methods";
 import { prefixEnd, printDone, printRole, printRoles } from "../auth/print.ts";
 import { badArgs, type Flags, switchFlag } from "#cli";
 import type { Command } from "../command.ts";

@@ -1,5 +1,5 @@
 /** `user add`, `delete`, `get`, `list`, `passwd`, `grant-role` and `revoke-role` (CT-23). */
-import { AUTH } from "../auth/methods.ts";
+import { AUTH } from "#auth-methods";
 import { askNewPassword, emptyPassword } from "../auth/new-password.ts";
 import { printDone, printRole, printUser, printUsers } from "../auth/print.ts";
 import { badArgs, type FlagSpec, switchFlag, textFlag, warnOfCarriageReturn } from "#cli";

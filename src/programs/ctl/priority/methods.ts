@@ -8,7 +8,7 @@ import {
   PriorityResponseSchema,
   PrioritySetRequestSchema,
 } from "#wire";
-import type { Answer } from "../auth/methods.ts";
+import type { Answer } from "#auth-methods";
 
 type Change = MessageShape<typeof PrioritySetRequestSchema.fields>;
 export type PrioritiesAnswer = Answer &

@@ -4,7 +4,7 @@ import { badArgs, CliError, countFlag, type Flags, parseInt64, switchFlag, textF
 import type { UnaryMethod } from "#client";
 import { holdingTimers } from "#host";
 import { sleep } from "#io";
-import { AUTH } from "../auth/methods.ts";
+import { AUTH } from "#auth-methods";
 import { printDone } from "../auth/print.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";

@@ -10,7 +10,7 @@ import {
   type QuotaMessage,
   QuotaSetRequestSchema,
 } from "#wire";
-import type { Answer } from "../auth/methods.ts";
+import type { Answer } from "#auth-methods";
 
 /** What a quota applies to: a user if `user` is not empty, and otherwise a prefix. */
 export type Subject = Pick<QuotaMessage, "prefix" | "user">;

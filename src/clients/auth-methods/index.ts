@@ -1,6 +1,6 @@
 /**
- * The Auth service methods that the commands call. Each response includes its raw bytes, which
- * `--write-out=protobuf` prints.
+ * The Auth service methods that `ctl` and the console call. Each response includes its raw bytes,
+ * which `--write-out=protobuf` prints.
  */
 import type { ResponseHeader, UnaryMethod } from "#client";
 import {
