@@ -28,7 +28,10 @@ export interface MemberRow {
   readonly isStalled?: true;
   /** The member's --zone; undefined if it has none. */
   readonly zone?: string | undefined;
+  /** The version of etcd that the member identifies as. */
   readonly version: string | undefined;
+  /** The member's Holdfast release. Missing for etcd, and if the member does not report it. */
+  readonly release?: string;
   readonly term: number | undefined;
   /** Entries that the leader has committed and this member has not applied. */
   readonly lagEntries: number | undefined;
@@ -76,6 +79,7 @@ function rowOf(
 ): MemberRow {
   const { status, links = [], ...state } = member.report?.member ?? {};
   const { fsyncSeconds, lagSeconds, leaderPriority, isLeaderHeld }: Partial<MemberState> = state;
+  const release = member.report?.member?.process?.release;
   const { idle } = member.absence ?? {};
   const clocks = links.flatMap(({ clockSeconds }) => clockSeconds ?? []).map(Math.abs);
   return {
@@ -86,6 +90,7 @@ function rowOf(
     ...(isStalled(member) && { isStalled: true }),
     zone: member.zone,
     version: status?.version,
+    ...(release !== undefined && { release }),
     term: status?.term,
     lagEntries:
       status === undefined || committed === undefined

@@ -64,6 +64,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     assert.match(stdout, /^cluster is healthy\n\nMEMBER +ID +ROLE +VERSION +LAG/m);
     assert.match(stdout, new RegExp(`^m\\d +${idOf(follower)} +follower +3\\.7\\.1 +\\d+ `, "m"));
     assert.match(stdout, /^3 of 3 voters respond, 1 more may fail; the leader is m\d;/m);
+    assert.match(stdout, /^Holdfast release: \d+\.\d+\.\d+\S*$/m);
     const brief = await holdfast("health", "--brief", "--endpoints", follower.address);
     assert.equal(brief.stdout, `${stdout.split("\n\n")[0]}\n`);
   });

@@ -29,9 +29,10 @@ export const health: Command = {
   usage: "[options]",
   description:
     "Checks all members and standbys. One endpoint is enough, since hosts pass their reports to\n" +
-    "each other. LAG is in Raft entries, FSYNC is the 99th percentile of recent WAL fsync\n" +
-    "latency, CLOCK the median clock skew to a peer. Exit code 0: every member serves. 5: not\n" +
-    "healthy. 4: the members could not be listed.",
+    "each other. VERSION is the etcd version that a member identifies as, LAG is in Raft\n" +
+    "entries, FSYNC is the 99th percentile of recent WAL fsync latency, CLOCK the median clock\n" +
+    "skew to a peer. Exit code 0: every member serves. 5: not healthy. 4: the members could\n" +
+    "not be listed.",
   examples: [
     { line: "holdfast health", says: "check the cluster of the local member" },
     { line: "holdfast health --endpoints=10.10.1.10:2379 --watch", says: "check continuously" },

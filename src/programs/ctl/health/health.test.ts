@@ -492,6 +492,22 @@ test("reportText: prints one row per member, cut at the terminal's width", async
   assert.deepEqual(lines.slice(7), ["    - the cluster cannot tolerate another voter failure", ""]);
 });
 
+test("reportText: names the Holdfast release, and its members if they differ", async () => {
+  const on = (release: string) => ({ more: { process: { startSeconds: 1, release } } });
+  const lineOf = async (fakes: readonly Fake[]) =>
+    /^Holdfast.*/m.exec(reportText(await found(fakes), { hasColours: false, columns: 99 }))?.[0];
+  const [a, b, c] = PLAIN.map((fake) => ({ ...fake, ...on("0.7.0") }));
+  assert.equal(await lineOf([a, b, { ...c, state: "down" }]), "Holdfast release: 0.7.0");
+  assert.equal(
+    await lineOf([a, { ...b, ...on("0.8.0") }, c]),
+    "Holdfast release: 0.7.0 (a, c), 0.8.0 (b)",
+  );
+  assert.equal(await lineOf([a, ETCD[1], c]), "Holdfast release: 0.7.0 (a, c)");
+  assert.equal(await lineOf(ETCD), undefined);
+  const [{ version, release }] = JSON.parse(healthJson(await found([a, b, c]))).members;
+  assert.deepEqual([version, release], ["3.7.1", "0.7.0"]);
+});
+
 test("reportText: distant members → their round-trip times, and the timeouts to set", async () => {
   const fakes = PLAIN.map((fake) => {
     const links = [

@@ -35,6 +35,7 @@ export function reportText(found: Assessment, style: ReportStyle): string {
       at === 0 ? paint(cut(line), ["bold"]) : cut(line),
     ),
     ...roundTripLines(found).map((line, at) => paint(cut(line), at === 0 ? ["bold"] : [])),
+    ...releaseLines(found).map(cut),
     ...priorityLines(found).map(cut),
     ...standbyLines(found).map(cut),
     paint(cut(summaryOf(found)), found.failureTolerance < 0 ? ["red"] : isAtRisk ? ["yellow"] : []),
@@ -57,6 +58,20 @@ function roundTripLines({ rows, roundTrips }: Assessment): string[] {
     ["ROUND TRIP", ...names.map((to) => `to ${to}`)],
     ...names.map((from) => [`from ${from}`, ...names.map((to) => cell(from, to))]),
   ]);
+}
+
+/** The line of Holdfast releases. It names members unless all that respond run the same one. */
+function releaseLines({ rows }: Assessment): string[] {
+  const running = rows.filter(({ version, release }) => (version ?? release) !== undefined);
+  const releases = [...new Set(running.map(({ release }) => release))];
+  const namesOf = (wanted: string): string[] =>
+    running.filter(({ release }) => release === wanted).map(({ name }) => name);
+  const known = releases
+    .filter((release) => release !== undefined)
+    .map((release) =>
+      releases.length > 1 ? `${release} (${namesOf(release).join(", ")})` : release,
+    );
+  return known.length === 0 ? [] : [`Holdfast release: ${known.join(", ")}`];
 }
 
 /** The line of leader priorities. It is omitted if every member has the default priority. */
