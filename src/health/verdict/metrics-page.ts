@@ -52,24 +52,32 @@ export class MetricsPage {
   /**
    * Estimates a histogram's quantile as the upper bound of the bucket that holds it. Counts only
    * observations made since the earlier page `before`. Returns undefined if there are no
-   * observations, and Infinity if the quantile is beyond the last bucket.
+   * observations, and Infinity if the quantile is beyond the last bucket. The series that
+   * `isWanted` accepts are added up.
    */
-  quantile(name: string, share: number, before?: MetricsPage): number | undefined {
-    const buckets = this.#buckets(name, before);
+  quantile(
+    name: string,
+    share: number,
+    before?: MetricsPage,
+    isWanted: (labels: Sample["labels"]) => boolean = () => true,
+  ): number | undefined {
+    const earlier = before === undefined ? undefined : before.#buckets(name, isWanted);
+    const buckets = [...this.#buckets(name, isWanted)]
+      .map(([bound, count]) => ({ bound, count: count - (earlier?.get(bound) ?? 0) }))
+      .sort((a, b) => a.bound - b.bound);
     const total = buckets.at(-1)?.count ?? 0;
     if (total <= 0) return undefined;
     return buckets.find(({ count }) => count >= share * total)?.bound;
   }
 
-  #buckets(name: string, before?: MetricsPage): { bound: number; count: number }[] {
-    const counted = before === undefined ? [] : before.#buckets(name);
-    const earlier = new Map(counted.map(({ bound, count }) => [bound, count]));
-    return (this.#samples.get(`${name}_bucket`) ?? [])
-      .map(({ labels, value }) => {
-        const bound = numberOf(labels.get("le") ?? "");
-        return { bound, count: value - (earlier.get(bound) ?? 0) };
-      })
-      .sort((a, b) => a.bound - b.bound);
+  /** The cumulative counts by upper bound. */
+  #buckets(name: string, isWanted: (labels: Sample["labels"]) => boolean): Map<number, number> {
+    const counts = new Map<number, number>();
+    for (const { labels, value } of this.#samples.get(`${name}_bucket`) ?? []) {
+      const bound = numberOf(labels.get("le") ?? "");
+      if (isWanted(labels)) counts.set(bound, (counts.get(bound) ?? 0) + value);
+    }
+    return counts;
   }
 }
 

@@ -18,7 +18,12 @@ export interface MemberView {
   readonly id: string;
   readonly name: string;
   readonly role: string;
+  readonly clientUrls: readonly string[];
+  readonly peerUrls: readonly string[];
+  /** The version of etcd that the member identifies as. */
   readonly version: string | undefined;
+  /** The member's Holdfast release. Undefined for etcd, and if the member does not report it. */
+  readonly release: string | undefined;
   readonly zone: string | undefined;
   readonly leaderPriority: number | undefined;
   /** Whether the member was made leader by move-leader, which overrides leader priorities. */
@@ -41,6 +46,9 @@ export interface ChartSample {
   /** The 99th percentile of fsync latency, on the member where it is highest. */
   readonly fsyncMs: number | null;
   readonly commitMs: number | null;
+  /** The same for range requests, and for puts, deletes and transactions. */
+  readonly readMs: number | null;
+  readonly writeMs: number | null;
 }
 
 export interface RestorableView {
@@ -177,7 +185,32 @@ export interface LeasesView {
     readonly keyCount: number | undefined;
     readonly keys: readonly Key[];
   }[];
-  readonly locks: readonly { name: Key; holder: Key; lease: string; waiters: number }[];
+  readonly locks: readonly {
+    readonly name: Key;
+    readonly holder: Key;
+    /** The start of the holder's value. Undefined if it is empty, binary or looks like a secret. */
+    readonly value: string | undefined;
+    readonly lease: string;
+    readonly waiters: number;
+  }[];
+}
+
+export interface PermissionView {
+  readonly access: string;
+  readonly span: "key" | "prefix" | "range" | "from" | "all";
+  readonly key: Key;
+  readonly rangeEnd: Key;
+}
+
+/** One page of the users, and one of the roles. */
+export interface AccessView {
+  readonly isEnabled: boolean;
+  readonly hasMore: boolean;
+  readonly users: readonly { readonly name: string; readonly roles: readonly string[] }[];
+  readonly roles: readonly {
+    readonly name: string;
+    readonly permissions: readonly PermissionView[];
+  }[];
 }
 
 export interface GuardsView {
@@ -261,6 +294,11 @@ export interface Calls {
     { prefix: Key; from: Key; limit: number; revision: number },
     { entries: readonly { path: Key; isDirectory: boolean }[]; next: Key | undefined },
   ];
+  /** One bounded step of a search within key names. It goes on with `next` as `from`. */
+  search: [
+    { prefix: Key; contains: Key; from: Key; revision: number },
+    { keys: readonly Key[]; searched: number; next: Key | undefined },
+  ];
   count: [{ prefixes: readonly Key[]; revision: number }, { counts: number[]; revision: number }];
   /** Long poll: waits until a key under the prefix changes after revision `after`, or a timeout. */
   changes: [{ prefix: Key; after: number }, { revision: number; hasChanged: boolean }];
@@ -271,6 +309,7 @@ export interface Calls {
   ];
   load: [{ by: string; seconds: number; sort: string }, LoadView];
   leases: [{ page: number }, LeasesView];
+  access: [{ page: number }, AccessView];
   guards: [{ prefix: string }, GuardsView];
   subnets: [{ prefix: string }, SubnetsView];
   put: [{ key: Key; value: string; modRevision: number }, Empty];

@@ -1,7 +1,8 @@
 /** The table of API calls. */
 import { withConnection } from "#cli";
+import { readAccess } from "./access.ts";
 import type { CallName, ResponseOf } from "./api.ts";
-import { countKeys, listKeys, measureUsage, readKey, waitForChange } from "./keys.ts";
+import { countKeys, listKeys, measureUsage, readKey, searchKeys, waitForChange } from "./keys.ts";
 import { readLoad } from "./load.ts";
 import { type RequestFields, RequestRefused } from "./request.ts";
 import type { Auth, Connection, Sessions } from "./sessions.ts";
@@ -60,12 +61,14 @@ const HANDLERS: Handlers = {
   },
   fleet: advising(({ monitor }) => monitor.cluster().then(() => ({ fleet: monitor.fleet }))),
   list: ({ client, fields }) => listKeys(client, fields),
+  search: ({ client, fields }) => searchKeys(client, fields),
   count: ({ client, fields }) => countKeys(client, fields),
   changes: ({ client, fields, signal }) => waitForChange(client, fields, signal),
   key: ({ client, fields }) => readKey(client, fields),
   usage: ({ client, fields }) => measureUsage(client, fields),
   load: ({ monitor, fields }) => readLoad((query) => monitor.load(query), fields),
   leases: ({ client, fields }) => readLeases(client, fields),
+  access: ({ client, fields }) => readAccess(client, fields),
   guards: ({ client, fields }) => readGuards(client, fields),
   subnets: ({ client, fields }) => readSubnets(client, fields),
   put: write(putKey),

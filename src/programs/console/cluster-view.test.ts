@@ -45,6 +45,21 @@ test("cluster view: sums reads, counts each write once, and shows no negative ra
   assert.deepEqual([readsPerSecond, writesPerSecond], [3, 10]);
 });
 
+test("cluster view: request latency adds up the types of writes, and counts only new requests", () => {
+  const series = (type: string, fast: number, all: number): string =>
+    Object.entries({ "0.002": fast, "0.064": all, "+Inf": all })
+      .map(
+        ([le, count]) =>
+          `etcd_server_request_duration_seconds_bucket{type="${type}",le="${le}"} ${count}\n`,
+      )
+      .join("");
+  const before = observation(0, series("Range", 0, 50));
+  const now = series("Range", 10, 60) + series("Put", 90, 90) + series("Txn", 0, 10);
+  const { readMs, writeMs } = sampleOf(observation(2_000, now), before);
+  assert.deepEqual([readMs, writeMs], [2, 64]);
+  assert.equal(sampleOf(before, before).readMs, null);
+});
+
 test("cluster view: shows a lost quorum, the newest backup and the earliest certificate expiry", () => {
   const backup = "holdfast_backup_last_snapshot_timestamp_seconds";
   const expiry = "holdfast_tls_certificate_expiry_seconds";

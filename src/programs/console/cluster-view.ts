@@ -8,6 +8,8 @@ import type { Assessment, ClusterPoll, MemberPoll, MetricsPage } from "#verdict"
 import type { ClusterView, FleetView, RestorableView, ChartSample } from "./api.ts";
 import { zonesOf } from "./zone-view.ts";
 
+const REQUEST_DURATION = "etcd_server_request_duration_seconds";
+
 export interface ClusterObservation {
   readonly atMs: number;
   readonly poll: ClusterPoll;
@@ -42,12 +44,15 @@ export function clusterStateOf(
     zones: zonesOf(assessment, fleet),
     members: rows.map((row, at) => {
       const { id, name, role, version, lagEntries, dbBytes, alarms, zone, leaderPriority } = row;
-      const { metrics } = poll.members[at] as MemberPoll;
+      const { metrics, member } = poll.members[at] as MemberPoll;
       const status = statuses[at];
       const expiries = metrics?.values("holdfast_tls_certificate_expiry_seconds") ?? [];
       const known = expiries.filter((seconds) => seconds > 0);
       return {
         ...{ id, name, version, lagEntries, dbBytes, alarms, leaderPriority },
+        clientUrls: member.clientUrls,
+        peerUrls: member.peerUrls,
+        release: row.release,
         role: row.hostState ?? role,
         lagSeconds: row.lagSeconds,
         isLeaderHeld: row.isLeaderHeld === true,
@@ -126,8 +131,15 @@ export function sampleOf(now: ClusterObservation, before: ClusterObservation): C
     // Clamp at zero, because a member's counters go down when it restarts.
     return pairs.map(({ metrics, earlier }) => Math.max(0, sum(metrics) - sum(earlier)) / seconds);
   };
-  const p99 = (name: string): number | null => {
-    const all = pairs.map(({ metrics, earlier }) => metrics.quantile(name, 0.99, earlier));
+  const p99 = (name: string, types?: readonly string[]): number | null => {
+    const all = pairs.map(({ metrics, earlier }) =>
+      metrics.quantile(
+        name,
+        0.99,
+        earlier,
+        (labels) => types?.includes(labels.get("type") ?? "") ?? true,
+      ),
+    );
     return milliseconds(largest(all)) ?? null;
   };
   return {
@@ -137,6 +149,8 @@ export function sampleOf(now: ClusterObservation, before: ClusterObservation): C
     writesPerSecond: largest(rates("etcd_mvcc_put_total", "etcd_mvcc_delete_total")) ?? null,
     fsyncMs: p99("etcd_disk_wal_fsync_duration_seconds"),
     commitMs: p99("etcd_disk_backend_commit_duration_seconds"),
+    readMs: p99(REQUEST_DURATION, ["Range"]),
+    writeMs: p99(REQUEST_DURATION, ["Put", "DeleteRange", "Txn"]),
   };
 }
 

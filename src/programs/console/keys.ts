@@ -10,6 +10,9 @@ const ZERO = Buffer.of(0);
 const ENTRIES_MAX = 500;
 const VERSIONS_MAX = 20;
 const CHANGE_WAIT_MS = 20_000;
+/** One step of a search ends at the first of these limits. */
+const SEARCH_STEP = { matches: 100, keys: 50_000, ms: 1_000 };
+const SEARCH_PAGE_KEYS = 2_000;
 const USAGE_STEP_MS = 500;
 const USAGE_PAGE = { keysMin: 16, keysMax: 2_000, bytes: 4 * 1024 * 1024 };
 
@@ -45,6 +48,36 @@ export async function listKeys(client: Client, fields: RequestFields): Promise<R
     }
   }
   return { entries: entries.slice(0, limit), next: entries[limit]?.path };
+}
+
+/** Runs one step of the search for keys whose names contain a text. It reads no values. */
+export async function searchKeys(
+  client: Client,
+  fields: RequestFields,
+): Promise<ResponseOf<"search">> {
+  const prefix = fields.key("prefix");
+  const contains = fields.key("contains");
+  const options = { keysOnly: true, limit: SEARCH_PAGE_KEYS, revision: fields.count("revision") };
+  const untilMs = performance.now() + SEARCH_STEP.ms;
+  const keys: string[] = [];
+  let from = startOf(fields, prefix);
+  let searched = 0;
+  do {
+    const page = await range(client, from, endOf(prefix), options);
+    options.revision ||= page.header.revision;
+    for (const { key } of page.kvs) {
+      if (key.includes(contains)) {
+        if (keys.length === SEARCH_STEP.matches) {
+          return { keys, searched, next: key.toString("latin1") };
+        }
+        keys.push(key.toString("latin1"));
+      }
+      searched += 1;
+    }
+    if (!page.more) return { keys, searched, next: undefined };
+    from = Buffer.concat([page.kvs.at(-1)?.key ?? from, ZERO]);
+  } while (searched < SEARCH_STEP.keys && performance.now() < untilMs);
+  return { keys, searched, next: from.toString("latin1") };
 }
 
 export async function countKeys(

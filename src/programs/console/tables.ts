@@ -1,10 +1,13 @@
 /** Reads leases and locks, guards, and subnets. */
 import type { Client } from "#client";
+import { readableText } from "#key-view";
 import type { GuardsView, LeasesView, SubnetsView } from "./api.ts";
 import { type RequestFields, isDenied } from "./request.ts";
+import { isSecret } from "./values.ts";
 
 const PAGE_LEASES = 100;
 const KEYS_SHOWN = 3;
+const HOLDER_CHARACTERS_MAX = 200;
 
 export async function readLeases(client: Client, fields: RequestFields): Promise<LeasesView> {
   const ids = (await client.lease.leases()).leases.toSorted((a, b) => (a < b ? -1 : 1));
@@ -39,16 +42,26 @@ async function timeToLive(client: Client, lease: bigint) {
 
 /** Finds a lock's holder, which is its oldest key. Returns [] if the lock was just released. */
 async function readLock(client: Client, name: string): Promise<LeasesView["locks"]> {
-  const { kvs, count } = await client.kv.get(Buffer.from(`${name}/`, "latin1"), {
+  const { kvs, count, header } = await client.kv.get(Buffer.from(`${name}/`, "latin1"), {
     prefix: true,
     keysOnly: true,
     sortTarget: "create",
     sortOrder: "ascend",
     limit: 1,
   });
-  return kvs.map(({ key }) => {
+  if (kvs[0] === undefined) return [];
+  // The value is read apart, because sorting with values would load those of all waiters.
+  const held = await client.kv.get(kvs[0].key, { revision: header.revision });
+  return held.kvs.map(({ key, value }) => {
     const holder = key.toString("latin1");
-    return { name, holder, lease: holder.slice(name.length + 1), waiters: count - 1 };
+    const text = isSecret(key, value) ? undefined : readableText(value);
+    return {
+      name,
+      holder,
+      value: text?.slice(0, HOLDER_CHARACTERS_MAX) || undefined,
+      lease: holder.slice(name.length + 1),
+      waiters: count - 1,
+    };
   });
 }
 

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { httpGet } from "#cli/http-get";
+import { AuthClient, grant, READ, READWRITE } from "../../support/harness/auth.ts";
 import { freePort } from "../../support/harness/ports.ts";
 import {
   Background,
@@ -85,6 +86,57 @@ test("console: behind a proxy it prints an access token and requires it", async 
   assert.equal(await child.end(), 0);
 });
 
+test("console: only root sees users and roles, and a search finds only readable keys", async (t) => {
+  const server = await start("holdfast", { flags: ["--bcrypt-cost", "4"] });
+  const admin = new AuthClient(server.address);
+  const team = await consoleOf([server.address], { auth: { mode: "cluster" } });
+  const anonymous = await consoleOf([server.address], { allowsWrites: true });
+  t.after(async () => {
+    admin.close();
+    await Promise.all([team.close(), anonymous.close()]);
+    await server.dispose();
+  });
+  for (const key of ["app/name", "other/name"]) {
+    await post(anonymous.url, "put", { key, value: "", modRevision: 0 });
+  }
+  await admin.addUser("ann");
+  await admin.must(grant("ann", READ, "app/", "app0"));
+  await admin.must(grant("ann", READWRITE, "one"));
+  await admin.enable();
+  const as = async (name: string) => {
+    const { session } = await post(team.url, "login", { name, secret: `${name}-secret` });
+    return (call: string, request: object) =>
+      post(team.url, call, request, { authorization: `Bearer ${session}` });
+  };
+  const [ann, root] = [await as("ann"), await as("root")];
+  const search = { prefix: "", contains: "name", from: "", revision: 0 };
+  for (const [call, request] of Object.entries({ access: { page: 0 }, search })) {
+    const refusals = [
+      await post(team.url, call, request),
+      await post(anonymous.url, call, request),
+      await ann(call, request),
+    ];
+    assert.deepEqual(
+      refusals.map(({ status }) => status),
+      [401, 403, 403],
+      call,
+    );
+    assert.doesNotMatch(JSON.stringify(refusals), /\bann\b|\/name/);
+  }
+  assert.deepEqual((await ann("search", { ...search, prefix: "app/" })).keys, ["app/name"]);
+  assert.deepEqual((await root("search", search)).keys, ["app/name", "other/name"]);
+  const { isEnabled, users, roles } = await root("access", { page: 0 });
+  assert.equal(isEnabled, true);
+  assert.deepEqual(users, [
+    { name: "ann", roles: ["ann"] },
+    { name: "root", roles: ["root"] },
+  ]);
+  assert.deepEqual(roles[0].permissions, [
+    { access: "read", span: "prefix", key: "app/", rangeEnd: "app0" },
+    { access: "read and write", span: "key", key: "one", rangeEnd: "" },
+  ]);
+});
+
 test("console: works against etcd", { skip: !hasEtcd() && "etcd is not installed" }, async (t) => {
   const etcd = await start("etcd");
   const running = await consoleOf([etcd.address], { allowsWrites: true });
@@ -105,6 +157,8 @@ test("console: works against etcd", { skip: !hasEtcd() && "etcd is not installed
   assert.equal((await post(url, "undo", undo)).counts.delete, 1);
   const cluster = await post(url, "cluster", {});
   assert.equal(cluster.members[0].role, "leader");
+  assert.equal(cluster.members[0].release, undefined);
+  assert.deepEqual((await post(url, "access", { page: 0 })).users, []);
   assert.equal(cluster.backupAtMs, undefined);
 });
 

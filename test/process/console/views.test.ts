@@ -8,6 +8,7 @@ import type { Browser, Page } from "playwright-core";
 import { REGISTRY_PREFIX_DEFAULT, registryKeys } from "#client/guard";
 import { type Client, op } from "#client";
 import type { ConsoleOptions, RunningConsole } from "#console";
+import { HOLDFAST_VERSION } from "#server/version";
 import { AuthClient, grant, READ } from "../../support/harness/auth.ts";
 import { ProcessCluster } from "../../support/harness/cluster.ts";
 import { poll } from "../../support/harness/process.ts";
@@ -203,6 +204,18 @@ describe("console", { skip: SKIP }, () => {
     await see("1000", ".rows");
   });
 
+  test("console: the search finds part of a name, and goes on where it paused", async () => {
+    await page.goto(`${url}/keys`);
+    await page.getByLabel("Name contains").fill("s/1");
+    await press("Search");
+    await see("jobs/1099", ".rows");
+    await follow("Search further");
+    await follow("jobs/1100");
+    await see("x", ".value");
+    await see("jobs/1199", ".rows");
+    await inspect(page, "search");
+  });
+
   test("console: the usage view sums up each prefix", async () => {
     await follow("Usage");
     await see(/^jobs\/\s*600\s*6\.0 kB\s*600$/, "table");
@@ -236,7 +249,11 @@ describe("console", { skip: SKIP }, () => {
       await client.kv.put(`deploy/${id.toString(16)}`, "", { lease: id });
     }
     await follow("Leases");
-    await see(/^deploy\s*deploy\/b2\s*1$/, "[aria-label=Locks]");
+    await see(/^deploy\s*lease b2\s*1\s*deploy\/b2$/, "[aria-label=Locks]");
+    await client.kv.put("scheduler/a1", "web-7", { lease: 0xa1n });
+    await client.kv.put("vault/a1", "password=hunter2", { lease: 0xa1n });
+    await see(/^scheduler\s*web-7\s*0/, "[aria-label=Locks]");
+    await see(/^vault\s*lease a1\s*0/, "[aria-label=Locks]");
     await inspect(page, "leases");
   });
 
@@ -283,6 +300,17 @@ describe("console", { skip: SKIP }, () => {
   test("console: the cluster view transfers leadership, and updates when the new leader dies", async () => {
     await follow("Cluster");
     await see("The cluster is healthy and can tolerate 1 member failure.");
+    for (const address of cluster.addresses) await see(address, "[aria-label=Members]");
+    await see(`${HOLDFAST_VERSION}etcd API`, "[aria-label=Members]");
+    await poll(
+      "the latency of writes",
+      async () => {
+        await client.kv.put("latency", "");
+        const chart = page.locator(".card", { hasText: "Request latency" });
+        return /Writes \d/.test((await chart.textContent()) ?? "");
+      },
+      WAIT_MS,
+    );
     await inspect(page, "cluster");
     const [target] = await cluster.followers();
     assert.ok(target);
@@ -316,6 +344,13 @@ describe("console", { skip: SKIP }, () => {
     const admin = new AuthClient((await cluster.leader()).address);
     await admin.addUser("ann");
     await admin.must(grant("ann", READ, "app/", "app0"));
+    const other = await browser.newPage({ viewport: WIDE });
+    await other.goto(`${url}/users`);
+    for (const text of ["Authentication is off", "read: the prefix app/"]) {
+      await other.getByText(text).waitFor({ timeout: WAIT_MS });
+    }
+    await inspect(other, "users");
+    await other.close();
     await admin.enable();
     admin.close();
     await login("wrong");
@@ -324,6 +359,8 @@ describe("console", { skip: SKIP }, () => {
     await login("ann-secret");
     await see("Your user does not have this permission");
     await inspect(page, "denied");
+    await follow("Users");
+    await see("it needs the role root");
     await follow("Cluster");
     await see("The cluster is degraded");
     await follow("Keys");

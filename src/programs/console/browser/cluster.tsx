@@ -31,6 +31,14 @@ export function Cluster({ allowsWrites }: ViewProps) {
           ))}
           <Figures cluster={cluster} />
           <Members members={cluster.members} allowsWrites={allowsWrites} />
+          <Chart
+            title="Request latency, p99 in ms"
+            samples={cluster.samples}
+            lines={[
+              ["Reads", "readMs"],
+              ["Writes", "writeMs"],
+            ]}
+          />
           <div class="pair">
             <Chart
               title="Operations per second"
@@ -103,11 +111,16 @@ function Members(props: { members: readonly MemberView[]; allowsWrites: boolean 
   const hasPeers = members.length > 1;
   const place = [...(hasZones ? ["Zone"] : []), ...(hasPeers ? ["Round trip to"] : [])];
   const priority = hasPriorities ? ["Priority"] : [];
-  const head = ["Name", "Role", ...priority, "Lag", "Version", ...place, "Database size"];
+  const head = ["Name", "Role", "Release", ...priority, "Lag", ...place, "Database size"];
   const rows = members
     .toSorted((a, b) => a.name.localeCompare(b.name))
     .map((member) => [
-      <strong title={`ID ${member.id}`}>{member.name}</strong>,
+      <span title={`ID ${member.id}, peer URLs ${member.peerUrls.join(", ")}`}>
+        <strong>{member.name}</strong>
+        {member.clientUrls.map((url) => (
+          <small class="block muted">{url}</small>
+        ))}
+      </span>,
       <>
         <Role role={member.role} />
         {member.isLeaderHeld && <Badge tone="warning">held by move-leader</Badge>}
@@ -115,9 +128,9 @@ function Members(props: { members: readonly MemberView[]; allowsWrites: boolean 
           <Badge tone="error">{alarm}</Badge>
         ))}
       </>,
+      <Release member={member} />,
       ...(hasPriorities ? [numberText(member.leaderPriority)] : []),
       member.lagSeconds === undefined ? numberText(member.lagEntries) : `${member.lagSeconds} s`,
-      member.version,
       ...(hasZones ? [member.zone] : []),
       ...(hasPeers ? [member.roundTrips.toSorted().join(", ") || undefined] : []),
       <Size member={member} />,
@@ -151,6 +164,16 @@ function Members(props: { members: readonly MemberView[]; allowsWrites: boolean 
         </Confirm>
       )}
     </Card>
+  );
+}
+
+function Release({ member: { release, version } }: { member: MemberView }) {
+  if (release === undefined) return <>{version === undefined ? "–" : `etcd API ${version}`}</>;
+  return (
+    <>
+      {release}
+      {version !== undefined && <small class="block muted">etcd API {version}</small>}
+    </>
   );
 }
 

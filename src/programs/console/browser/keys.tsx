@@ -6,12 +6,13 @@ import { DeleteDialog, EditDialog } from "./edit.tsx";
 import { keyOf, keyText, plural } from "./format.tsx";
 import { KeyDetail } from "./key-detail.tsx";
 import { KeyList } from "./key-list.tsx";
+import { KeyMatches } from "./key-matches.tsx";
 import { Empty, Form, type ViewProps } from "./parts.tsx";
 import { Link, navigate, urlOf } from "./router.tsx";
 import { UndoDialog } from "./undo.tsx";
 
 export function Keys({ params, allowsWrites }: ViewProps) {
-  const { prefix = "", key, format = "" } = params;
+  const { prefix = "", contains = "", from = "", key, format = "" } = params;
   const revision = Number(params.rev ?? 0);
   const isWatched = key === undefined || key.startsWith(prefix);
   const tick = useChanges(revision === 0 ? (isWatched ? prefix : "") : undefined);
@@ -23,22 +24,28 @@ export function Keys({ params, allowsWrites }: ViewProps) {
     // Entering a directory removes the link that had the keyboard focus, so focus the tree instead.
     if (document.activeElement === document.body && prefix !== "") tree.current?.focus();
   }, [prefix]);
+  // Beside a list of matches, an action on the prefix would seem to apply only to them.
+  const isWholePrefix = prefix !== "" && contains === "";
   const mayWrite = allowsWrites && revision === 0;
   return (
     <>
       <div class="toolbar">
-        <Search key={`${revision} ${prefix}`} prefix={prefix} revision={revision} selected={key} />
+        <Search
+          key={`${revision} ${prefix} ${contains}`}
+          {...{ prefix, contains, revision }}
+          selected={key}
+        />
         {mayWrite && (
           <button type="button" onClick={() => setDialog("new")}>
             New key
           </button>
         )}
-        {mayWrite && prefix !== "" && (
+        {mayWrite && isWholePrefix && (
           <button type="button" onClick={() => setDialog("delete")}>
             Delete prefix
           </button>
         )}
-        {allowsWrites && revision !== 0 && prefix !== "" && (
+        {allowsWrites && revision !== 0 && isWholePrefix && (
           <button type="button" onClick={() => setDialog("undo")}>
             Undo to this revision
           </button>
@@ -56,7 +63,11 @@ export function Keys({ params, allowsWrites }: ViewProps) {
             <Crumbs path="/keys" prefix={prefix} revision={revision} />
             {total !== undefined && <span class="muted">{plural(total, "key")}</span>}
           </header>
-          <KeyList key={`${revision} ${prefix}`} {...{ prefix, revision, tick }} selected={key} />
+          {contains === "" ? (
+            <KeyList key={`${revision} ${prefix}`} {...{ prefix, revision, tick }} selected={key} />
+          ) : (
+            <KeyMatches {...{ prefix, contains, from, revision }} selected={key} />
+          )}
         </section>
         {key === undefined ? (
           <div class="card placeholder">
@@ -73,11 +84,18 @@ export function Keys({ params, allowsWrites }: ViewProps) {
   );
 }
 
-function Search(props: { prefix: Key; revision: number; selected: Key | undefined }) {
+function Search(props: {
+  prefix: Key;
+  contains: Key;
+  revision: number;
+  selected: Key | undefined;
+}) {
   const search = (field: (name: string) => string) => {
     const prefix = keyOf(field("prefix"));
     const key = props.selected?.startsWith(prefix) ? props.selected : undefined;
-    navigate(urlOf("/keys", { prefix, key, rev: field("rev") }));
+    navigate(
+      urlOf("/keys", { prefix, contains: keyOf(field("contains")), key, rev: field("rev") }),
+    );
   };
   return (
     <Form class="toolbar grow" onSubmit={search}>
@@ -89,6 +107,10 @@ function Search(props: { prefix: Key; revision: number; selected: Key | undefine
           placeholder="all keys"
           spellcheck={false}
         />
+      </label>
+      <label class="grow">
+        Name contains
+        <input name="contains" defaultValue={keyText(props.contains)} spellcheck={false} />
       </label>
       <label>
         Revision

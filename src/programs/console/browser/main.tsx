@@ -2,6 +2,7 @@
 import { type FunctionComponent, render } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { Failure } from "../api.ts";
+import { Access } from "./access.tsx";
 import { call, setSession, useCall } from "./client.tsx";
 import { Cluster } from "./cluster.tsx";
 import { Events } from "./events.tsx";
@@ -19,6 +20,7 @@ const VIEWS: readonly [path: string, title: string, view: FunctionComponent<View
   ["/load", "Load", Load],
   ["/events", "Events", Events],
   ["/leases", "Leases", Leases],
+  ["/users", "Users", Access],
   ["/guards", "Guards", Guards],
   ["/subnets", "Subnets", Subnets],
   ["/fleet", "Fleet", Fleet],

@@ -51,11 +51,12 @@ export function Leases({ params }: ViewProps) {
             ) : (
               <Table
                 label="Locks"
-                head={["Name", "Holder", "Waiting"]}
-                rows={view.locks.map(({ name, holder, waiters }) => [
+                head={["Name", "Holder", "Waiting", "Key"]}
+                rows={view.locks.map(({ name, holder, value, lease, waiters }) => [
                   <strong>{keyText(name)}</strong>,
-                  <KeyLink path={holder} />,
+                  <span class="wrap">{value ?? `lease ${lease}`}</span>,
                   waiters,
+                  <KeyLink path={holder} />,
                 ])}
               />
             )}
