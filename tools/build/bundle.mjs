@@ -14,6 +14,7 @@ import { transform } from "esbuild";
 import { rollup } from "rollup";
 import { withoutPrivateNames } from "./private-names.mjs";
 import { bundlePackages, FUNCTION_START, PACKAGES } from "./program/packages.mjs";
+import { say } from "./setup.mjs";
 
 const directory = resolve(process.argv[2]);
 const program = join(directory, "program");
@@ -82,7 +83,11 @@ const ordinaryProperties = {
       : null,
 };
 
+let entriesBegun = 0;
+
 async function bundleEntry(entry, name) {
+  entriesBegun += 1;
+  say(`  ${name} (${entriesBegun} of ${APART.size + ENTRIES.length})`);
   const apart = {
     name: "apart",
     resolveDynamicImport: (id, importer) => {
@@ -137,6 +142,7 @@ for (const entry of ENTRIES) {
   await bundleEntry(join(directory, entry), name);
   writeFileSync(join(program, `${name}.js`), `require("./loader.js").load("./${name}.code.js");\n`);
 }
+say("  the dependencies");
 await bundlePackages(program);
 writeFileSync(join(program, "package.json"), '{ "type": "commonjs" }\n');
 for (const name of ["loader", "compile"]) {

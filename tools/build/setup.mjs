@@ -87,13 +87,17 @@ export function npm(args, cwd = ROOT) {
     fail(`npm ${args[0]} failed with exit code ${result.status}; see its output above`);
 }
 
+function secondsSince(started) {
+  return ((performance.now() - started) / 1000).toFixed(1);
+}
+
 function install() {
   const missing = packagesMissing();
   if (missing.length === 0) return;
   say(`installing packages (${missing.length} missing or outdated) ...`);
   const started = performance.now();
   npm(NPM_CI);
-  say(`installed in ${((performance.now() - started) / 1000).toFixed(1)} s`);
+  say(`installed in ${secondsSince(started)} s`);
 }
 
 /** Every file below `directory`, sorted, as paths relative to the root. */
@@ -168,12 +172,7 @@ export function writeClient(directory, root = ROOT) {
 }
 
 function bundle(directory) {
-  const args = [join(ROOT, "tools", "build", "bundle.mjs"), directory];
-  return (
-    succeeds(process.execPath, args) &&
-    succeeds(nodePath(), [join(directory, "program", "compile.js")]) &&
-    writeClient(directory)
-  );
+  return succeeds(process.execPath, [join(ROOT, "tools", "build", "bundle.mjs"), directory]);
 }
 
 /** Libraries in the console's bundle, whose licenses must ship with it. */
@@ -194,6 +193,22 @@ function bundleConsole(directory) {
   return true;
 }
 
+/** Runs the steps of a build into `directory`, and announces each. Returns false if one failed. */
+function runSteps(directory) {
+  const precompile = join(directory, "program", "compile.js");
+  const steps = [
+    ["compiling the sources", () => compile("tsconfig.build.json", directory)],
+    ["bundling the program", () => bundle(directory)],
+    ["precompiling the program", () => succeeds(nodePath(), [precompile])],
+    ["packaging the client library", () => writeClient(directory)],
+    ["bundling the console", () => bundleConsole(directory)],
+  ];
+  return steps.every(([name, step], at) => {
+    say(`building, step ${at + 1} of ${steps.length}: ${name} ...`);
+    return step();
+  });
+}
+
 /**
  * Builds dist/ when it is stale; false when the compiler refuses. The result is built aside and
  * moved into place, so that a failed build leaves the last good one, and a removed source leaves
@@ -205,8 +220,9 @@ export function build() {
   if (existsSync(stampPath) && readFileSync(stampPath, "utf8") === stamp) return true;
   const aside = join(ROOT, ".cache", `build-${process.pid}`);
   mkdirSync(aside, { recursive: true });
+  const started = performance.now();
   try {
-    if (!compile("tsconfig.build.json", aside) || !bundle(aside) || !bundleConsole(aside)) {
+    if (!runSteps(aside)) {
       say("the build failed; see the compiler's output above");
       return false;
     }
@@ -215,6 +231,7 @@ export function build() {
     if (existsSync(join(ROOT, "dist"))) renameSync(join(ROOT, "dist"), old);
     renameSync(aside, join(ROOT, "dist"));
     rmSync(old, { recursive: true, force: true });
+    say(`built in ${secondsSince(started)} s`);
     return true;
   } finally {
     rmSync(aside, { recursive: true, force: true });
