@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { goProgram } from "../../../test/support/harness/go-program.ts";
-import { run, temporaryDirectory } from "../../../test/support/harness/process.ts";
+import { jetcdDirectory } from "../../../test/support/harness/jetcd.ts";
+import { run } from "../../../test/support/harness/process.ts";
 import type { Row } from "../comparison/rows.ts";
 import { BareClient } from "./bare-client.ts";
 import type { Connect } from "./client.ts";
@@ -35,13 +36,8 @@ export const LIBRARIES: Readonly<Record<Row["library"], () => Promise<Connect>>>
   go: async () => withLibrary(await goProgram("etcd-client", PROGRAMS)),
   "go-grpc": async () => withChannel(await goProgram("grpc-channel", PROGRAMS)),
   async jetcd() {
-    const classes = temporaryDirectory("jetcd");
+    const classes = await jetcdDirectory();
     const path = `${classes}:${classes}/*`;
-    const copy = [
-      "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies",
-      `-DoutputDirectory=${classes}`,
-    ];
-    await mustRun("mvn", "--quiet", "--batch-mode", "--file", join(PROGRAMS, "pom.xml"), ...copy);
     await mustRun("javac", "-proc:none", "-cp", path, "-d", classes, join(PROGRAMS, "Jetcd.java"));
     // The optimizing compiler would take a core from the members.
     return withLibrary("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", path, "Jetcd");
