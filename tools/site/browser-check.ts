@@ -25,6 +25,8 @@ test("site: search finds a page of the manual, and an export of the client", asy
   await page.goto("/");
   for (const [query, path] of [
     ["quorum loss", "/operating/quorum-loss.html"],
+    ["pagination", "/start/languages.html#pagination"],
+    ["python client", "/start/languages.html#python-client"],
     ["LockLostError", "/api/classes/LockLostError.html"],
   ] as const) {
     // The button works only once Vue has taken over the page.
@@ -32,7 +34,7 @@ test("site: search finds a page of the manual, and an export of the client", asy
     await page.getByRole("button", { name: "Search", exact: true }).click();
     await page.locator("#localsearch-input").fill(query);
     await page.locator(`a.result[href^="${path}"]`).first().click();
-    await page.waitForURL((url) => url.pathname === path);
+    await page.waitForURL((url) => (url.pathname + url.hash).startsWith(path));
   }
 });
 
@@ -61,7 +63,7 @@ test("site: a line break in a page does not join a link to the code beside it", 
   );
 });
 
-test("site: no page is wider than a phone", async () => {
+test("site: no page or table is wider than a phone", async () => {
   const page = await browser.newPage({ ...options, javaScriptEnabled: false });
   await page.goto("/");
   const tooWide: string[] = [];
@@ -70,7 +72,10 @@ test("site: no page is wider than a phone", async () => {
     const width = await page.evaluate((html) => {
       const next = new DOMParser().parseFromString(html, "text/html");
       document.querySelector("main")!.replaceWith(next.querySelector("main")!);
-      return document.documentElement.scrollWidth;
+      const cut = [...document.querySelectorAll("table")].map(
+        (table) => table.scrollWidth - table.clientWidth,
+      );
+      return document.documentElement.scrollWidth + Math.max(0, ...cut);
     }, htmlOf(path));
     if (width > options.viewport.width) tooWide.push(`${path}: ${width} px`);
   }

@@ -13,7 +13,25 @@ function sidebar(index: string): DefaultTheme.SidebarItem[] {
   return sidebarOf(index).map((part, position) => ({ ...part, collapsed: position > 0 }));
 }
 
+/** Gives each table cell its column's title, which a phone shows beside the cell. */
+function labelCells(markdown: MarkdownRenderer): void {
+  markdown.core.ruler.push("label-cells", ({ tokens }) => {
+    let titles: string[] = [];
+    let column = 0;
+    for (const [at, token] of tokens.entries()) {
+      if (token.type === "table_open") titles = [];
+      if (token.type === "tr_open") column = 0;
+      if (token.type === "th_open") {
+        titles.push((tokens[at + 1]!.children ?? []).map(({ content }) => content).join(""));
+      }
+      const title = token.type === "td_open" ? titles[column++] : undefined;
+      if (title) token.attrSet("data-label", title);
+    }
+  });
+}
+
 function extendMarkdown(markdown: MarkdownRenderer): void {
+  labelCells(markdown);
   const { rules } = markdown.renderer;
   const { escapeHtml } = markdown.utils;
   const fence = rules.fence!;
