@@ -105,10 +105,12 @@ test("docs: the README links the start pages, restore, upgrade and member replac
   );
 });
 
-test("docs: the start pages name this version's package and image", () => {
+test("docs: the first page and the start pages name this version", () => {
   const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
-  for (const path of ["docs/start/servers.md", "docs/start/kubernetes.md"]) {
-    const named = pageAt(path).text.match(/(?<=holdfast_|image:)\d+\.\d+\.\d+/g);
+  for (const path of ["docs/README.md", "docs/start/servers.md", "docs/start/kubernetes.md"]) {
+    const named = pageAt(path).text.match(
+      /(?<=holdfast_|image:|manual of Holdfast )\d+\.\d+\.\d+/g,
+    );
     assert.deepEqual([...new Set(named)], [version], path);
   }
 });
