@@ -28,7 +28,7 @@ import {
   withoutForks,
 } from "#recovery";
 import type { Finding } from "#runbook";
-import { PeerDirectory, type SupervisedHost, Supervisor } from "#supervisor";
+import { PeerDirectory, type SupervisedHost, Supervisor, waitForCallers } from "#supervisor";
 import { decideHost, holdersAfter, type HostDecision } from "./host/decide.ts";
 import { HostMemory } from "./host/memory.ts";
 import { Neighbors } from "./host/neighbors.ts";
@@ -151,6 +151,7 @@ export class Agent {
       for (const url of this.#memory.state.peerUrls) this.#neighbors.learn(url);
       // Poll before the member starts: its cluster may have been replaced while the host was down.
       await this.#poll();
+      await this.#meetCallers();
       // A host with no data or no saved peers polls a second time, to reach the hosts that it has
       // just learned of from the first poll.
       if (!this.#hasData || this.#memory.state.peerUrls.length === 0) await this.#poll();
@@ -353,6 +354,20 @@ export class Agent {
       (other) => stateOf(self).name !== "empty" && !areInStep(self, other),
     );
     await (this.#neighbors.servers().every((url) => asked.includes(url)) ? plain : pollPlain());
+  }
+
+  /**
+   * A restored host remembers no peers, and --join may not resolve yet. If its old cluster still
+   * runs, that cluster's calls are then the only sign of it.
+   */
+  async #meetCallers(): Promise<void> {
+    const { timers, settings } = this.#options;
+    const isNewHere = this.#hasData && this.#memory.state.cluster === undefined;
+    if (!isNewHere || this.#neighbors.reports().length > 0) return;
+    await waitForCallers(timers, settings.electionTimeoutMs);
+    await this.#poll();
+    for (const { peerUrls } of this.directory.others().filter(hasAgent))
+      for (const url of peerUrls) this.#neighbors.learn(url);
   }
 
   #isAgentAt(url: string): boolean {

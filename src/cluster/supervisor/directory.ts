@@ -5,8 +5,8 @@
  *
  * A response is used only if the URL that it came from is among the peer URLs that it reports.
  */
-import { errorText } from "#base";
-import type { Clock, Logger } from "#io";
+import { errorText, scaledTimeoutMs } from "#base";
+import { type Clock, type Logger, sleep, type Timers } from "#io";
 import type { PeerCaller } from "#peer-api";
 import {
   areRivals,
@@ -24,6 +24,13 @@ import {
  */
 const LEARNED_MAX = 32;
 const FORGET_MS = 600_000;
+/** A running cluster dials its members' addresses every 100 ms. */
+const CALLERS_WAIT_MS = 300;
+
+/** Gives the old cluster of a newly restored host time to call it, if that cluster still runs. */
+export async function waitForCallers(timers: Timers, electionTimeoutMs: number): Promise<void> {
+  await sleep(timers, scaledTimeoutMs(CALLERS_WAIT_MS, electionTimeoutMs));
+}
 
 /**
  * Fetches the facts of the host at `url`, and asks it to poll `from` in return. Resolves to

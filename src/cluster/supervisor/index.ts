@@ -1,4 +1,4 @@
-export { type FactsTransport, PeerDirectory } from "./directory.ts";
+export { type FactsTransport, PeerDirectory, waitForCallers } from "./directory.ts";
 export { factsRoutes, httpFacts } from "./facts-api.ts";
 export { PlainHost, type PlainHostOptions } from "./plain-host.ts";
 export { ReplacedFile } from "./replaced-file.ts";

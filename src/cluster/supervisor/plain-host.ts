@@ -5,9 +5,9 @@
  * Where an agent would stop its member, this one is fenced instead: it rejects clients, but can
  * still report its health.
  */
-import { assert, scaledTimeoutMs } from "#base";
+import { assert } from "#base";
 import { asideLabel, formatId, writeRejoin } from "#datadir";
-import { type Disk, sleep, type Timer, type Timers } from "#io";
+import type { Disk, Timer, Timers } from "#io";
 import { permitToDiscard } from "#lineage";
 import { storedWritesOf, memberFacts, type RaftMember } from "#member";
 import type { PeerCaller } from "#peer-api";
@@ -28,17 +28,12 @@ import {
 } from "#recovery";
 import type { Finding } from "#runbook";
 import { object, parseAs, string } from "#schema";
-import type { PeerDirectory } from "./directory.ts";
+import { type PeerDirectory, waitForCallers } from "./directory.ts";
 import type { ReplacedFile } from "./replaced-file.ts";
 import { type SupervisedHost, Supervisor, type SupervisorOptions } from "./supervisor.ts";
 
 /** The poll interval, in election timeouts, while all reachable hosts follow the same leader. */
 const CALM_TIMEOUTS = 10;
-/**
- * How long a newly restored member waits to see whether its old cluster still connects to it. A
- * running cluster dials its members' addresses every 100 ms.
- */
-const CALLERS_WAIT_MS = 300;
 const RECORD = object({ incarnation: string, ...SUCCESSION_FIELDS });
 
 export interface PlainHostOptions extends SupervisorOptions {
@@ -102,7 +97,7 @@ export class PlainHost {
       this.report();
     const isOnlyVoter = members.every((row) => row.isLearner || row.id === id);
     if (isJustRestored || (isRestored && isOnlyVoter && lineage?.spans.at(-1)?.writes === 0))
-      await sleep(holdingTimers, scaledTimeoutMs(CALLERS_WAIT_MS, electionTimeoutMs));
+      await waitForCallers(holdingTimers, electionTimeoutMs);
     else if (!isOnlyVoter && !servesAlone) return void this.refresh();
     await this.refresh();
   }

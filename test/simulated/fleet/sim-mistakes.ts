@@ -60,15 +60,20 @@ export class MistakenCluster implements World {
   /** The hosts that clients do not write to. */
   #idle: Hosts = [];
   #cut: readonly string[] = [];
+  /** Whether DNS fails as the wrong host starts, so that an agent's --join lists nobody. */
+  readonly #losesDns: boolean;
+  #dnsDownUntilMs = 0;
 
   constructor(seed: number) {
     const settings = { heartbeatMs: 200, logSegmentBytes: 64 * 1024 };
     this.cluster = new SimulatedCluster({ seed, size: 0, diskDelayMaxMs: 0, settings });
     this.#kind = KINDS[seed % KINDS.length];
     this.#mistake = MISTAKES[seed % MISTAKES.length];
+    this.#losesDns = seed % 2 === 1;
   }
 
-  srvRecords(): readonly string[] {
+  srvRecords(): readonly string[] | undefined {
+    if (this.cluster.nowMs < this.#dnsDownUntilMs) return undefined;
     return this.hosts.flatMap(({ node }) => node.peerUrls);
   }
 
@@ -163,6 +168,7 @@ export class MistakenCluster implements World {
             ? restore([first.node], before)
             : recoverStopped(first.node),
         );
+        if (this.#losesDns) this.#dnsDownUntilMs = cluster.nowMs + NOTICE_MS;
         first.start();
         return { serving: rest, waiting: [first], before };
       case "wrong host recovered, and restarted late":

@@ -204,6 +204,14 @@ export const TIMELINES: readonly Mutant[] = [
     trial: { kind: "test", file: "test/simulated/fleet/sim.test.ts", name: "operator's mistakes" },
   },
   {
+    name: "split-restored-agent-ignores-callers",
+    story: "A restored agent whose --join did not resolve served beside its old cluster.",
+    patches: [
+      { file: "src/cluster/fleet/agent.ts", search: "await this.#meetCallers();", replace: "" },
+    ],
+    trial: { kind: "test", file: "test/simulated/fleet/sim.test.ts", name: "operator's mistakes" },
+  },
+  {
     name: "split-plain-member-beside-agents",
     story: "Holdfast 0.7: agents and members without one did not fence each other.",
     patches: [
