@@ -11,7 +11,7 @@ import { Prng } from "#base";
 import type { Disk, LogFields, Logger } from "#io";
 import type { HostFacts } from "#recovery";
 import type { Finding } from "#runbook";
-import type { FactsTransport, PeerDirectory } from "#supervisor";
+import { type FactsTransport, MemberRemoved, type PeerDirectory } from "#supervisor";
 import { NotAnAgent } from "../../../src/cluster/fleet/ports.ts";
 import type { DisasterHost } from "../../../src/programs/server/recovery/serve-disaster.ts";
 import { JoinAddresses } from "../../../src/programs/server/agent/join-addresses.ts";
@@ -29,6 +29,8 @@ export interface World {
   srvRecords(from: string): readonly string[] | undefined;
   /** Called with each decision that a leader logs. */
   decided?(text: string): void;
+  /** Called when a member without an agent exits as removed. Returns whether that is expected. */
+  removed?(host: SimulatedHost): boolean;
   canReach(from: string, to: string): boolean;
   breach(text: string): void;
 }
@@ -106,7 +108,8 @@ export class SimulatedHost {
     const entropy = new Prng(cluster.prng.uint32());
     const disk = delayed(this.node.disk.session(), () => process.sleep(entropy.below(DISK_MS_MAX)));
     const fail = (error: Error): void => {
-      if (!process.hasEnded) world.breach(`${this.name} failed: ${error.stack}`);
+      if (process.hasEnded || (error instanceof MemberRemoved && world.removed?.(this))) return;
+      world.breach(`${this.name} failed: ${error.stack}`);
     };
     this.#process = process;
     process.every(DIAL_MS, () => this.#dial());

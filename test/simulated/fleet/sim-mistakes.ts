@@ -57,6 +57,7 @@ export class MistakenCluster implements World {
   readonly #operator = new Operator(this);
   #acknowledged: { key: string; host: SimulatedHost; atMs: number }[] = [];
   #writes = 0;
+  #unneeded = 0;
   /** The hosts that clients do not write to. */
   #idle: Hosts = [];
   #cut: readonly string[] = [];
@@ -79,6 +80,18 @@ export class MistakenCluster implements World {
 
   canReach(from: string, to: string): boolean {
     return this.#cut.includes(from) === this.#cut.includes(to);
+  }
+
+  decided(text: string): void {
+    if (/^remove learner \w+: it is not needed$/.test(text)) this.#unneeded += 1;
+  }
+
+  /** A fleet at its size removes a further member. Only with an agent can the host stand by. */
+  removed(host: SimulatedHost): boolean {
+    if (this.#unneeded === 0 || this.hosts.indexOf(host) < this.settings.size) return false;
+    this.#unneeded -= 1;
+    this.#restartAsAgent(host);
+    return true;
   }
 
   breach(text: string): void {
