@@ -166,12 +166,9 @@ test(
     };
     const agent = ["agent", "--bootstrap-expect=1", "--advertise-address=127.0.0.1"];
     await failWith("member", (path) => chmodSync(path, 0), "chmod", agent);
-    for (const name of [
-      "lock",
-      "member",
-      firstIn("member/store", ".mdb"),
-      firstIn("member/wal", ".wal"),
-    ]) {
+    // A member that was killed leaves this directory.
+    await failWith("lock", (path) => mkdirSync(path, 0o400), "chmod u\\+rwX");
+    for (const name of ["member", firstIn("member/store", ".mdb"), firstIn("member/wal", ".wal")]) {
       await failWith(name, (path) => chmodSync(path, 0o400), "chmod u\\+rwX");
     }
     const skip = process.getuid?.() !== 0 && "only root can give files away";
@@ -217,7 +214,7 @@ test(
     echo w/* e/member/wal/*`,
     );
     assert.equal(code, 0, stderr);
-    assert.match(stdout, /^w\/\S+\.wal w\/lock w\/lost\+found e\S+\.wal e\S+\/lost\+found\n$/);
+    assert.match(stdout, /^w\/\S+\.wal w\/lost\+found e\S+\.wal e\S+\/lost\+found\n$/);
   },
 );
 
@@ -236,9 +233,6 @@ test(
     );
     assert.equal(code, 0, stderr);
     assert.match(stdout, /keys +2\b/);
-    assert.match(
-      stdout,
-      /^w\/\S+\.wal w\/before-disaster-\w+ w\/lock w\/lost\+found w\/before\S+\.wal$/m,
-    );
+    assert.match(stdout, /^w\/\S+\.wal w\/before-disaster-\w+ w\/lost\+found w\/before\S+\.wal$/m);
   },
 );
