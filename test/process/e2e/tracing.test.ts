@@ -62,7 +62,7 @@ test("tracing: the caller's trace continues on a leader and a follower", { skip 
     await client.call(METHODS.leaseGrant, {}, expect(`Lease/LeaseGrant${write}`));
     await client.call(METHODS.range, { key }, expect("KV/Range(queue read_index queue read)"));
     await client.call(METHODS.range, { key, serializable: true }, expect("KV/Range(queue read)"));
-    await client.call(METHODS.txn, {}, expect("KV/Txn(queue read)"));
+    await client.call(METHODS.txn, {}, expect("KV/Txn(queue read_index queue read)"));
     await client.call(METHODS.put, {}, expect("KV/Put(queue)"));
     await client.call(METHODS.put, PAIR, expect("", "00"));
     await client.must(METHODS.put, PAIR);
