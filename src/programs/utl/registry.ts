@@ -74,7 +74,7 @@ const COMMANDS: readonly UtlEntry[] = [
   },
   {
     name: "dump",
-    summary: "Lists the keys of a snapshot or a stopped member, or the entries in its WAL",
+    summary: "Lists the keys, leases, users and other tables of a snapshot, backup or member",
     load: async () => (await import("./inspect/dump-command.ts")).dump,
   },
   {

@@ -17,7 +17,7 @@ import {
   type RestoreTarget,
   withLocation,
 } from "#backup";
-import { CliError, type CliIo, type Flags, readBackupAccess } from "#cli";
+import { CliError, type CliOutput, type Flags, readBackupAccess } from "#cli";
 import { explainFileError, hostDisk, systemDigests, systemTimers } from "#host";
 import { BboltFile, verifySnapshotFile } from "#snapshot";
 import type { Write } from "#undo";
@@ -49,7 +49,7 @@ interface Archived {
 
 export interface StateAccess {
   readonly flags: Flags;
-  readonly io: CliIo;
+  readonly io: CliOutput;
 }
 
 export function isFile(path: string): boolean {
@@ -134,7 +134,17 @@ export class Backups {
   /**
    * Restores the target state and calls `use`. Needs temporary space for two copies of the store.
    */
-  async withState<T>(target: RestoreTarget, use: UseState<T>): Promise<T> {
+  withState<T>(target: RestoreTarget, use: UseState<T>): Promise<T> {
+    return this.withSnapshot(target, (path, revision) =>
+      withState({ path, name: this.name, revision }, use),
+    );
+  }
+
+  /** Like `withState`, but calls `use` with a temporary snapshot file. */
+  async withSnapshot<T>(
+    target: RestoreTarget,
+    use: (path: string, revision: number) => Promise<T>,
+  ): Promise<T> {
     const { flags } = this.#access;
     const location = this.#location;
     const plan = await locatePlan(location, target);
@@ -147,10 +157,10 @@ export class Backups {
         location,
         plan,
         target,
-        skipDigests: flags.on("skip-hash-check"),
+        skipDigests: flags.isGiven("skip-hash-check") && flags.on("skip-hash-check"),
         scratch: join(scratch, "backups"),
       });
-      return await withState({ path, name: this.name, revision }, use);
+      return await use(path, revision);
     });
   }
 }

@@ -38,7 +38,7 @@ const COMPACTION_WRITES_MIN = 10_000;
 export class Replay {
   readonly backend: Backend;
   readonly store: Store;
-  readonly #machine: Machine;
+  readonly machine: Machine;
   readonly #yieldToLoop: () => Promise<void>;
   /** Puts and deletes since compacted records were last deleted. */
   #writes = 0;
@@ -60,7 +60,7 @@ export class Replay {
   ) {
     this.backend = backend;
     this.store = store;
-    this.#machine = machine;
+    this.machine = machine;
     this.#yieldToLoop = yieldToLoop;
     machine.onChanges = ({ changes, unlisted }) => {
       this.#writes += changes.length + (unlisted?.puts ?? 0) + (unlisted?.deletes ?? 0);
@@ -72,11 +72,11 @@ export class Replay {
   }
 
   get lineage(): Lineage {
-    return this.#machine.lineage.current;
+    return this.machine.lineage.current;
   }
 
   members(): readonly MemberRecord[] {
-    return this.#machine.members();
+    return this.machine.members();
   }
 
   /**
@@ -96,7 +96,7 @@ export class Replay {
   }
 
   #commit(): Promise<void> {
-    this.#machine.lineage.save(this.backend);
+    this.machine.lineage.save(this.backend);
     return this.backend.commit();
   }
 
@@ -117,11 +117,11 @@ export class Replay {
     const { index, term } = entry;
     if (index <= this.backend.applied.index) return;
     assert(index === this.backend.applied.index + 1, "a replay must not skip an entry", index);
-    if (entry.type !== EntryType.NORMAL) changeMembers(entry, this.#machine);
+    if (entry.type !== EntryType.NORMAL) changeMembers(entry, this.machine);
     const request =
       entry.type === EntryType.NORMAL && entry.data.length > 0 ? decodeEntry(entry) : undefined;
-    if (request === undefined) this.#machine.advance(index, term);
-    else this.#machine.apply(index, term, request, false);
+    if (request === undefined) this.machine.advance(index, term);
+    else this.machine.apply(index, term, request, false);
   }
 }
 

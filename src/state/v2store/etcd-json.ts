@@ -1,7 +1,8 @@
-/** The v2 store as the JSON that etcd up to 3.6 keeps in the data of a Raft snapshot. */
+/** The whole v2 store: as a list, or as the JSON that etcd up to 3.6 keeps in a Raft snapshot. */
 import { type Key, SlicedTask, WorkBudget } from "#base";
 import { type RowSource, readIndex } from "./rows.ts";
 import { type V2Entry, V2Tree } from "./tree.ts";
+import type { V2Node } from "./types.ts";
 import { EVERYTHING, walk } from "./walk.ts";
 
 const NEVER = "0001-01-01T00:00:00Z";
@@ -35,10 +36,19 @@ export function v2StoreAsEtcdJson(
   return JSON.stringify({ Root: root, CurrentIndex: index, CurrentVersion: 2 });
 }
 
+/** Every node that is stored, parents first. */
+export function allV2Nodes(rows: RowSource): V2Node[] {
+  return entriesOf(V2Tree.load(rows)).map(({ node }) => node);
+}
+
+function entriesOf({ root }: V2Tree): V2Entry[] {
+  const walking = walk(root, EVERYTHING, new WorkBudget(Number.POSITIVE_INFINITY));
+  return SlicedTask.finish(SlicedTask.start(walking));
+}
+
 function keysOf(tree: V2Tree): JsonNode {
   const converted = new Map<V2Entry | undefined, JsonNode>();
-  const walking = walk(tree.root, EVERYTHING, new WorkBudget(Number.POSITIVE_INFINITY));
-  for (const entry of SlicedTask.finish(SlicedTask.start(walking))) {
+  for (const entry of entriesOf(tree)) {
     const { key, value, createdIndex, modifiedIndex, expiresAtMs, depth } = entry.node;
     const node = {
       ...plainNode(depth === 0 ? "/1" : `/1${text(key)}`, value && text(value)),

@@ -104,6 +104,49 @@ for (const kind of ["holdfast", "etcd"] as const) {
   });
 }
 
+test("utl dump --table: a snapshot, a backup and a data directory → the same rows, and no secret", async (t) => {
+  const backups = temporaryDirectory("backups");
+  const flags = ["--enable-v2", `--backup-location=${backups}`];
+  const { server, expect } = await scene(t, "holdfast", flags);
+  await expect(
+    0,
+    `set -e; ctl() { holdfast ctl "$@"; }
+    lease=$(ctl lease grant 600 | cut -d' ' -f2); ctl lease grant 500
+    ctl put /lock/a 1 --lease $lease
+    ctl role add app; ctl role grant-permission app read /app/ --prefix
+    ctl user add alice:hunter2; ctl user grant-role alice app
+    ctl quota set prefix /lock/ --keys 7
+    curl -sf -XPUT ${server.url}/v2/keys/_dir/old -d value=v2
+    ctl put last 1`,
+  );
+  const refusal = await expect(1, "holdfast utl dump data --table all");
+  const tables = (await expect(0, refusal.trimEnd().split("\n").at(-1)!)).replace(
+    /^[^]*?\/lock/,
+    "",
+  );
+  for (const row of [
+    /^[\da-f]{16} {2}ttl=600 keys=\["\/lock\/a"\]\n(.*\n)?2 leases at revision 3/m,
+    /^alice {2}roles=\[app\] has_password=true$/m,
+    /^app {2}permissions=\[\{type=READ key="\/app\/" range_end="\/app0"\}\]$/m,
+    /^[\da-f]+ {2}name=\w+ peer_urls=\["http.*is_learner=false$/m,
+    /^0 alarms/m,
+    /^\/lock\/ {2}max_keys=7 warn_only=false bytes=8 keys=1$/m,
+    /^\/_dir {2}modified_index=\d+ dir=true\n\/_dir\/old {2}modified_index=\d+ value="v2"$/m,
+  ]) {
+    assert.match(tables, row);
+  }
+  assert.doesNotMatch(tables, /\$2[aby]\$|hunter2/);
+  await server.stop();
+  const all = await expect(0, "holdfast utl dump dump.db --table all -w json");
+  assert.equal(await expect(0, "holdfast utl dump data --table all -w json"), all);
+  assert.equal(await expect(0, `holdfast utl dump --from ${backups} --table all -w json`), all);
+  assert.match(
+    await expect(0, "holdfast utl dump data --table leases --prefix /lock/"),
+    /^1 lease /m,
+  );
+  assert.match(await expect(128, "holdfast utl dump data --table lease"), /one of keys, leases/);
+});
+
 test("utl diff: --since is after the revision where the timelines parted → an error, not reversed marks", async (t) => {
   const [old, now] = await Promise.all([scene(t, "holdfast"), scene(t, "holdfast")]);
   for (const { kv } of [old, now]) await kv.put("common", "1");

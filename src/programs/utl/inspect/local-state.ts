@@ -1,10 +1,11 @@
 /**
- * Loads the keys of a snapshot or a stopped member, as a member that started on that data would
- * have them. The WAL is applied to a temporary copy of the store, because even opening the original
+ * Loads the state of a snapshot or a stopped member, as a member that started on that data would
+ * have it. The WAL is applied to a temporary copy of the store, because even opening the original
  * would write to it.
  */
 import { existsSync, mkdirSync, readdirSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
+import type { Machine } from "#apply";
 import { type Backend, newestSequence, openLmdbBackend, storeFileOf } from "#backend";
 import { assert } from "#base";
 import { CliError } from "#cli";
@@ -35,6 +36,8 @@ const BATCH = { records: 1_000, bytes: 4 * 1024 * 1024 };
 
 export interface LocalState {
   readonly store: Store;
+  readonly machine: Machine;
+  readonly backend: Backend;
   /**
    * The last revision known to be committed. Later ones come from WAL entries that the member did
    * not know to be committed.
@@ -75,8 +78,8 @@ export function withLocalState<T>(
         return await use(state);
       }
       await copySnapshot(source.path, copy);
-      const { store } = await open();
-      return await use({ store, committedRevision: store.currentRevision });
+      const replay = await open();
+      return await use(stateOf(replay, replay.revision));
     } finally {
       await backend?.close();
     }
@@ -124,6 +127,10 @@ async function copyMember({ paths, isEtcd }: MemberFiles, copy: DataDirectory): 
   throw new CliError(`there is no store in ${paths.store}; dump --wal lists what the WAL holds`);
 }
 
+function stateOf({ store, machine, backend }: Replay, committedRevision: number): LocalState {
+  return { store, machine, backend, committedRevision };
+}
+
 async function applyWal(replay: Replay, wal: string): Promise<LocalState> {
   const { applied } = replay.backend;
   const reader = await readWal(disk, wal, applied);
@@ -134,7 +141,7 @@ async function applyWal(replay: Replay, wal: string): Promise<LocalState> {
     if (replay.backend.applied.index <= reader.hardState.commit)
       committedRevision = replay.revision;
   }
-  if (reader.lastIndex >= applied.index) return { store: replay.store, committedRevision };
+  if (reader.lastIndex >= applied.index) return stateOf(replay, committedRevision);
   throw new CliError(
     `the WAL in ${wal} ends at index ${reader.lastIndex}, and the store holds index ` +
       `${applied.index}; give the WAL that belongs to this store`,
