@@ -193,6 +193,7 @@ export const SCHEMA_TABLE: SchemaTable = {
       [2, "member_id", "uint64"],
       [3, "revision", "int64"],
       [4, "raft_term", "uint64"],
+      [5, "leader_id", "uint64"],
     ],
     "etcdserverpb.AuthDisableRequest": [],
     "etcdserverpb.AuthDisableResponse": [[1, "header", "etcdserverpb.ResponseHeader"]],

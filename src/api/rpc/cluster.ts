@@ -18,7 +18,7 @@ import {
   MemberUpdateResponseSchema,
 } from "#wire";
 import { tokenOf } from "./access.ts";
-import { afterReadIndex, answering, type RpcContext } from "./context.ts";
+import { afterReadIndex, answering, coldHeader, type RpcContext } from "./context.ts";
 import { failCall } from "./status.ts";
 import { ROOT_ONLY } from "./policy.ts";
 import { confirmingRoot, type Service } from "./service.ts";
@@ -140,12 +140,8 @@ function memberList(context: RpcContext, call: ServerStream, bytes: Buffer): voi
 }
 
 /** The header of a Cluster response. Its revision is always 0 (FR-27, CL-11). */
-function clusterHeader({ member }: RpcContext) {
-  return {
-    clusterId: member.clusterId,
-    memberId: member.id,
-    raftTerm: BigInt(member.raftTerm),
-  };
+function clusterHeader(context: RpcContext) {
+  return { ...coldHeader(context), revision: 0n };
 }
 
 function listInit(context: RpcContext, { members }: MembershipChange) {

@@ -26,12 +26,17 @@ export interface RpcContext extends RpcOptions {
   readonly rangeBuffers: RangeBuffers;
 }
 
+export function leaderIdOf(member: Member): bigint {
+  return member.namesLeader ? member.leader : 0n;
+}
+
 export function headerOf(member: Member, revision: number): ResponseHeader {
   return {
     clusterId: member.clusterId,
     memberId: member.id,
     revision,
     raftTerm: member.raftTerm,
+    leaderId: leaderIdOf(member),
   };
 }
 
@@ -42,6 +47,7 @@ export function coldHeader({ member }: RpcContext) {
     memberId: member.id,
     revision: BigInt(member.currentRevision),
     raftTerm: BigInt(member.raftTerm),
+    leaderId: leaderIdOf(member),
   };
 }
 

@@ -2,7 +2,7 @@
 import { ByteWriter } from "#base";
 import type { Member } from "#member";
 import { encodeHeaderField } from "#wire";
-import { headerOf } from "./context.ts";
+import { headerOf, leaderIdOf } from "./context.ts";
 
 export class HeaderCache {
   readonly #member: Member;
@@ -10,6 +10,7 @@ export class HeaderCache {
   #field: Buffer = Buffer.alloc(0);
   #revision = -1;
   #raftTerm = -1;
+  #leaderId = 0n;
 
   constructor(member: Member) {
     this.#member = member;
@@ -18,12 +19,14 @@ export class HeaderCache {
   /** The encoded header field (tag, length, header) for `revision`. Valid until the next call. */
   at(revision: number): Buffer {
     const { raftTerm } = this.#member;
-    if (revision !== this.#revision || raftTerm !== this.#raftTerm) {
+    const leaderId = leaderIdOf(this.#member);
+    if (revision !== this.#revision || raftTerm !== this.#raftTerm || leaderId !== this.#leaderId) {
       this.#writer.reset();
       encodeHeaderField(this.#writer, headerOf(this.#member, revision));
       this.#field = this.#writer.view();
       this.#revision = revision;
       this.#raftTerm = raftTerm;
+      this.#leaderId = leaderId;
     }
     return this.#field;
   }

@@ -233,11 +233,12 @@ function moveLeader(context: RpcContext, call: ServerStream, bytes: Buffer): voi
   confirmingRoot(move)(context, call, bytes);
 }
 
-/** Defragments the store. As in etcd, the response has no header (FR-28). */
+/** Defragments the store. As in etcd before 3.8, the response has no header (FR-28). */
 function defragment(context: RpcContext, call: ServerStream): void {
   attempt(context, call, async () => {
     await context.member.maintenance.defragment();
-    call.respond(encodeMessage(DefragmentResponseSchema, {}));
+    const response = context.member.namesLeader ? { header: coldHeader(context) } : {};
+    call.respond(encodeMessage(DefragmentResponseSchema, response));
   });
 }
 

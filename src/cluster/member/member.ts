@@ -47,6 +47,8 @@ export interface MemberInfo {
   readonly raftTerm: number;
   /** 0n when no leader is known. */
   readonly leader: bigint;
+  /** Whether response headers name the leader, as they do from etcd 3.8 on. */
+  readonly namesLeader: boolean;
   readonly isLearner: boolean;
   /** Whether the member refuses clients because it is corrupt, diverged, rolled back or fenced. */
   readonly isQuarantined: boolean;

@@ -106,6 +106,10 @@ class RunningMember implements CoreMember {
     return this.core.raft.term;
   }
 
+  get namesLeader(): boolean {
+    return this.core.serverVersion >= "3.8";
+  }
+
   get leader(): bigint {
     return this.core.lifecycle.hasFailed ? NONE : this.core.raft.leader;
   }

@@ -16,6 +16,7 @@ export const ResponseHeaderSchema = message("etcdserverpb.ResponseHeader", {
   memberId: [2, "uint64"],
   revision: [3, "int64"],
   raftTerm: [4, "uint64"],
+  leaderId: [5, "uint64"],
 });
 
 export const AuthEnableResponseSchema = message("etcdserverpb.AuthEnableResponse", {

@@ -15,12 +15,13 @@ import {
 } from "./fields.ts";
 import type { ResponseHeader } from "./messages.ts";
 
-/** Writes the header's fields, without the enclosing tag and length. They take at most 44 bytes. */
+/** Writes the header's fields, without the enclosing tag and length. They take at most 55 bytes. */
 export function encodeHeader(writer: ByteWriter, header: ResponseHeader): void {
   fieldBig(writer, 8, header.clusterId); // Field 1
   fieldBig(writer, 16, header.memberId); // Field 2
   fieldInt(writer, 24, header.revision); // Field 3
   fieldUint(writer, 32, header.raftTerm); // Field 4
+  fieldBig(writer, 40, header.leaderId ?? 0n); // Field 5
 }
 
 export function sizeHeader(header: ResponseHeader): number {
@@ -28,7 +29,8 @@ export function sizeHeader(header: ResponseHeader): number {
     sizeFieldBig(header.clusterId) +
     sizeFieldBig(header.memberId) +
     sizeFieldInt(header.revision) +
-    sizeFieldUint(header.raftTerm)
+    sizeFieldUint(header.raftTerm) +
+    sizeFieldBig(header.leaderId ?? 0n)
   );
 }
 
@@ -78,6 +80,9 @@ export function readHeader(reader: ByteReader, header: ResponseHeader): void {
         break;
       case 32: // Field 4: raft_term
         header.raftTerm = reader.uint();
+        break;
+      case 40: // Field 5: leader_id
+        header.leaderId = reader.bigUint();
         break;
       default:
         reader.skip(tag);

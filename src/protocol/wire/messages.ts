@@ -32,6 +32,8 @@ export interface ResponseHeader {
   revision: number;
   /** The member's Raft term, which increases with each election. */
   raftTerm: number;
+  /** The leader that the member knows of. Only servers of version 3.8 or later send it. */
+  leaderId?: bigint;
 }
 
 export const SortOrder = { NONE: 0, ASCEND: 1, DESCEND: 2 } as const;

@@ -171,6 +171,26 @@ for (const series of ["3.4", ...BUILT_SERIES] as const) {
   });
 }
 
+test("import: no .snap files, as etcd 3.8 leaves it → the same keys and members", {
+  skip: skipSwapWith("3.7"),
+}, async (t) => {
+  const { dataDirectory, client, launch } = await hostOf(t, "3.7");
+  const etcd = await launch("etcd", { flags: ["--snapshot-count=5"] });
+  for (let at = 0; at < 20; at += 1) await client.must(METHODS.put, { key: Buffer.of(at + 1) });
+  const read = async () => [
+    (await client.must(METHODS.range, { key: Buffer.of(0), rangeEnd: Buffer.of(0) })).kvs,
+    (await client.must(METHODS.memberList, {})).members,
+  ];
+  const wanted = await read();
+  await etcd.kill();
+  const directory = join(dataDirectory, "member/snap");
+  const files = readdirSync(directory).filter((name) => name.endsWith(".snap"));
+  assert.notDeepEqual(files, []);
+  for (const name of files) rmSync(join(directory, name));
+  await launch("holdfast");
+  assert.deepEqual(await read(), wanted);
+});
+
 test("v2 keys: importing etcd's fails with --enable-v2 and warns without it; Holdfast's are exported to etcd", {
   skip: etcdBinaries("3.4").skip,
 }, async (t) => {

@@ -1,6 +1,8 @@
 /** A running member's gRPC services as a client sees them: headers, sizes, streams and health. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { connect as connectHttp2 } from "node:http2";
 import { after, before, describe, test } from "node:test";
 import { METHODS, TestClient } from "../../support/harness/client.ts";
 import type { RangeRequest, RangeStreamResponse } from "../../support/harness/messages.ts";
@@ -13,6 +15,31 @@ const EVERYTHING = { key: ALL, rangeEnd: ALL };
 function bytes(text: string): Buffer {
   return Buffer.from(text);
 }
+
+test("--compat 3.8: headers name the leader, and its gate and metrics are known", async (t) => {
+  const flags = ["--compat=3.8", "--feature-gates=NonBlockingDefrag=true"];
+  const server = await start("holdfast", { flags });
+  t.after(() => server.dispose());
+  const post = async (path: string, body: object) =>
+    (
+      await fetch(`${server.url}/v3/${path}`, { method: "POST", body: JSON.stringify(body) })
+    ).json();
+  const paths = ["kv/put", "kv/range", "cluster/member/list", "maintenance/defragment"];
+  for (const path of paths) {
+    const { header } = await post(path, { key: "YQ==" });
+    assert.match(header.leader_id, /^\d+$/, path);
+    assert.equal(header.leader_id, header.member_id, path);
+  }
+  const watch = connectHttp2(server.url).on("error", assert.ifError);
+  t.after(() => watch.close());
+  const headers = { ":path": "/etcdserverpb.Watch/Watch", "content-type": "application/grpc" };
+  const malformed = watch.request({ ":method": "POST", ...headers });
+  await once(malformed.end(Buffer.of(0, 0, 0, 0, 1, 0xff)).resume(), "close");
+  const metrics = await (await fetch(`${server.url}/metrics`)).text();
+  assert.match(metrics, /^etcd_disk_backend_defrag_blocking_duration_seconds_count 1$/m);
+  assert.match(metrics, /^etcd_network_server_stream_failures_total\{API="watch".*\} 1$/m);
+  assert.doesNotMatch(server.log, /unknown feature gate/i);
+});
 
 describe("services", () => {
   let server: Server;

@@ -226,6 +226,11 @@ function diskMetrics({ state, snapshots, recovered }: Core): MetricSource[] {
       "Time to receive and save a peer's snapshot file.",
       snapshots.saveSeconds,
     ),
+    histogramOf(
+      "etcd_disk_backend_defrag_blocking_duration_seconds",
+      "Time for which a defragmentation held back the store's commits. Requests go on meanwhile.",
+      state.current.defragBlockingSeconds,
+    ),
     gauge("etcd_disk_defrag_inflight", "1 during a defragmentation.", () =>
       Number(state.current.isDefragmenting),
     ),

@@ -17,6 +17,7 @@ export function headerJson(header: ResponseHeader): Record<string, GoJson> {
     member_id: header.memberId,
     revision: header.revision,
     raft_term: header.raftTerm,
+    leader_id: header.leaderId ?? 0n,
   });
 }
 

@@ -110,6 +110,7 @@ export const FEATURE_GATES: Readonly<Record<string, boolean>> = {
   PriorityRequest: false,
   TxnModeWriteWithSharedBuffer: true,
   FastLeaseKeepAlive: true,
+  NonBlockingDefrag: true,
 };
 
 export const FLAGS: readonly Flag[] = [

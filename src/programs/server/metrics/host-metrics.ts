@@ -5,6 +5,11 @@ import type { MethodStats, ServerStats } from "#grpc";
 import { descriptorLimit, openDescriptors, virtualMemoryBytes } from "#host";
 import type { Rpc } from "#rpc";
 
+const STREAM_APIS: Readonly<Record<string, string>> = {
+  Watch: "watch",
+  LeaseKeepAlive: "lease-keepalive",
+};
+
 export function hostMetrics(): MetricSource[] {
   const startSeconds = Date.now() / 1000 - process.uptime();
   return [
@@ -112,6 +117,17 @@ export function transportMetrics(stats: ServerStats): MetricSource[] {
       help: "RPCs completed, by status code.",
       type: "counter",
       samples: () => [...stats.methods.values()].flatMap(handledSamples),
+    },
+    {
+      name: "etcd_network_server_stream_failures_total",
+      help: "Watch and keep-alive streams that ended at a request that was malformed or refused.",
+      type: "counter",
+      samples: () =>
+        [...stats.methods.values()].flatMap(({ method, handled }) => {
+          const API = STREAM_APIS[method];
+          const value = (handled[Code.INTERNAL] ?? 0) + (handled[Code.RESOURCE_EXHAUSTED] ?? 0);
+          return API === undefined ? [] : { labels: { API, Type: "receive" }, value };
+        }),
     },
   ];
 }

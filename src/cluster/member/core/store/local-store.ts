@@ -14,7 +14,15 @@ import {
   startReadTxn,
 } from "#apply";
 import type { AppliedPoint, Backend, CommitInterval } from "#backend";
-import { type Key, type Sliced, type SlicedTask, type Wait, withinBudget } from "#base";
+import {
+  exponentialBounds,
+  Histogram,
+  type Key,
+  type Sliced,
+  type SlicedTask,
+  type Wait,
+  withinBudget,
+} from "#base";
 import { UnresolvedMismatches, type EffectLog, type StateChain } from "#integrity";
 import { type EtcdError, errors } from "#errors";
 import { type Lessor, openLessor } from "#lease";
@@ -102,6 +110,7 @@ export class LocalStore {
   readonly pacer: CommitPacer;
   readonly compactionWorker: CompactionWorker;
   readonly checkpointer: IndexCheckpointer;
+  readonly defragBlockingSeconds = new Histogram(exponentialBounds(0.01, 2, 16));
   /** Most leases, and most keys in one response, that the V8 heap has space for. */
   readonly #objectsMax: number;
   readonly #options: LocalStoreOptions;
@@ -366,7 +375,9 @@ export class LocalStore {
   async #defragment(): Promise<void> {
     const before = this.backend.sizeBytes();
     await this.pacer.flush();
+    const startMs = this.#options.clock.monotonicMs();
     await this.backend.defragment();
+    this.defragBlockingSeconds.observe((this.#options.clock.monotonicMs() - startMs) / 1_000);
     await this.#options.onRewritten?.();
     const after = this.backend.sizeBytes();
     this.#options.logger.info("finished defragmenting", {

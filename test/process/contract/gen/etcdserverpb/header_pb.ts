@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file etcdserverpb/header.proto.
  */
 export const file_etcdserverpb_header: GenFile = /*@__PURE__*/
-  fileDesc("ChlldGNkc2VydmVycGIvaGVhZGVyLnByb3RvEgxldGNkc2VydmVycGIiXAoOUmVzcG9uc2VIZWFkZXISEgoKY2x1c3Rlcl9pZBgBIAEoBBIRCgltZW1iZXJfaWQYAiABKAQSEAoIcmV2aXNpb24YAyABKAMSEQoJcmFmdF90ZXJtGAQgASgEYgZwcm90bzM");
+  fileDesc("ChlldGNkc2VydmVycGIvaGVhZGVyLnByb3RvEgxldGNkc2VydmVycGIibwoOUmVzcG9uc2VIZWFkZXISEgoKY2x1c3Rlcl9pZBgBIAEoBBIRCgltZW1iZXJfaWQYAiABKAQSEAoIcmV2aXNpb24YAyABKAMSEQoJcmFmdF90ZXJtGAQgASgEEhEKCWxlYWRlcl9pZBgFIAEoBGIGcHJvdG8z");
 
 /**
  * @generated from message etcdserverpb.ResponseHeader
@@ -37,6 +37,11 @@ export type ResponseHeader = Message<"etcdserverpb.ResponseHeader"> & {
    * @generated from field: uint64 raft_term = 4;
    */
   raftTerm: bigint;
+
+  /**
+   * @generated from field: uint64 leader_id = 5;
+   */
+  leaderId: bigint;
 };
 
 /**
