@@ -39,6 +39,10 @@ test("portable: source that names /proc → checks IS_LINUX", () => {
     "src/programs/subnet/**",
     // It cannot import host. When the open fails, it reads through the page cache.
     "src/storage/backend/lmdb-store-file.ts",
+    // It cannot import host either, and asks whether the path exists.
+    "src/foundation/thread/supervised-thread.ts",
+    // Only the Debian package runs it.
+    "src/programs/server/upgrade/main.ts",
   ];
   const unchecked = globSync("src/**/*.ts", { cwd: ROOT, exclude }).filter((path) => {
     const code = parseSource(path, readFileSync(join(ROOT, path), "utf8")).uncommented;

@@ -214,6 +214,8 @@ export const UNTESTED: Readonly<Record<string, string>> = {
     "src/programs/server/conversion/import-checks.test.ts runs it",
   "src/health/exchange/revocation-lists.ts":
     "src/programs/server/health/revocations.test.ts compares them",
+  "src/programs/server/upgrade/look.ts": "test/external/packaging/upgrade.test.ts runs it",
+  "src/programs/server/upgrade/main.ts": "test/external/packaging/upgrade.test.ts runs it",
   "src/programs/server/run.ts": "the process tests under test/ start it",
   "src/programs/server/serve.ts": "the process tests under test/ start it",
   "src/programs/server/startup/running-member.ts":

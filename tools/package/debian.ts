@@ -11,7 +11,8 @@ import {
 } from "node:fs";
 import { hash } from "node:crypto";
 import { basename, dirname, join } from "node:path";
-import { output } from "./command.ts";
+import { build, type Plugin } from "esbuild";
+import { output, ROOT } from "./command.ts";
 import { bashCompletion, fishCompletion, zshCompletion } from "./completions.ts";
 import { type Architecture, DEBIAN_ARCHITECTURE } from "./tree.ts";
 
@@ -33,13 +34,13 @@ export interface DebianOptions {
 }
 
 /** Returns the path of the package. */
-export function buildDebianPackage(options: DebianOptions): string {
+export async function buildDebianPackage(options: DebianOptions): Promise<string> {
   const { tree, root } = options;
   layOut(tree, root);
   // In a Debian version "~" marks a prerelease.
   const version = options.version.replace("-", "~");
   const arch = DEBIAN_ARCHITECTURE[options.arch];
-  writeControlFiles(root, { VERSION: version, ARCHITECTURE: arch });
+  await writeControlFiles(root, { VERSION: version, ARCHITECTURE: arch });
   const path = join(options.outputDirectory, `holdfast_${version}_${arch}.deb`);
   output("dpkg-deb", ["--root-owner-group", "-Zzstd", "-z9", "--build", root, path]);
   return path;
@@ -73,7 +74,10 @@ function layOut(tree: string, root: string): void {
   symlinkSync("/opt/holdfast/docs", join(root, "usr/share/doc/holdfast/manual"));
 }
 
-function writeControlFiles(root: string, values: Readonly<Record<string, string>>): void {
+async function writeControlFiles(
+  root: string,
+  values: Readonly<Record<string, string>>,
+): Promise<void> {
   const files = globSync("**/*", { cwd: root })
     .filter((path) => lstatSync(join(root, path)).isFile())
     .toSorted();
@@ -93,7 +97,38 @@ function writeControlFiles(root: string, values: Readonly<Record<string, string>
   write(join(directory, "md5sums"), checksums);
   const conffiles = CONFIGURATION.map((name) => `/etc/holdfast/${name}\n`);
   write(join(directory, "conffiles"), conffiles.join(""));
-  for (const name of ["postinst", "prerm", "postrm"]) {
+  for (const name of ["preinst", "postinst", "prerm", "postrm", "stop"]) {
     write(join(directory, name), readFileSync(join(TEMPLATES, name)), 0o755);
   }
+  write(join(directory, "turn"), await turnProgram());
+}
+
+/** Leaves out the modules whose exports are not used, and with them all native addons. */
+const withoutSideEffects: Plugin = {
+  name: "without-side-effects",
+  setup(bundler) {
+    bundler.onResolve({ filter: /./ }, async ({ path, importer, kind, resolveDir, pluginData }) => {
+      if (pluginData !== undefined || importer.includes("node_modules")) return undefined;
+      const found = await bundler.resolve(path, { importer, kind, resolveDir, pluginData: true });
+      return { ...found, sideEffects: false };
+    });
+  },
+};
+
+/** One file that needs only Node.js, since it runs before the package is unpacked. */
+export async function turnProgram(): Promise<string> {
+  const { outputFiles } = await build({
+    entryPoints: [join(ROOT, "src/programs/server/upgrade/main.ts")],
+    absWorkingDir: ROOT,
+    bundle: true,
+    write: false,
+    platform: "node",
+    target: "node24",
+    define: { "import.meta.url": '"file:///opt/holdfast/dist/program/main.js"' },
+    plugins: [withoutSideEffects],
+    minifyWhitespace: true,
+    lineLimit: 200,
+    logLevel: "error",
+  });
+  return outputFiles[0]?.text ?? "";
 }

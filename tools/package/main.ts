@@ -105,7 +105,7 @@ async function writeRelease(options: Options, work: string): Promise<void> {
     finishTree(tree, arch);
     if (formats.includes("deb")) {
       const root = join(work, `debian-${arch}`);
-      written(buildDebianPackage({ tree, version, arch, root, outputDirectory }));
+      written(await buildDebianPackage({ tree, version, arch, root, outputDirectory }));
     }
     for (const etcdVersion of formats.includes("etcd") ? etcdVersions : []) {
       const files = join(work, `etcd-v${etcdVersion}-linux-${DEBIAN_ARCHITECTURE[arch]}`);

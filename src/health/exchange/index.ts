@@ -5,5 +5,13 @@
 export * from "./collector.ts";
 export { Exchange, type Sender } from "./exchange.ts";
 export { Relay, type RelayedClient, relayedRoutes } from "./relay.ts";
-export { type HostHealth, type Reporter, reportRoutes, REVOCATIONS_PATH } from "./report-routes.ts";
+export {
+  CLUSTER_HEADER,
+  HOST_HEALTH,
+  type HostHealth,
+  REPORT_PATH,
+  type Reporter,
+  reportRoutes,
+  REVOCATIONS_PATH,
+} from "./report-routes.ts";
 export * from "./revocation-lists.ts";
