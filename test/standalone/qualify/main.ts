@@ -142,6 +142,12 @@ const SIMULATED_STAGES: readonly Stage[] = [
     failure: /^seed /,
   })),
   {
+    name: "fuzz",
+    command: `test/standalone/fuzz/main.ts --minutes ${10 * scale}`,
+    summary: /^[\w-]+: (\d+ inputs|FAILED)/,
+    failure: /FAILED/,
+  },
+  {
     name: "histories",
     command: "test/simulated/explore/main.ts histories --large",
     summary: /^[\w-]+: \d+ states|^breach: /,
