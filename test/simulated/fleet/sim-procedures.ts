@@ -92,7 +92,8 @@ export async function loseSite(fleet: TwoSites, seed: number): Promise<string> {
   const heard = fleet.acknowledged.filter(({ atMs }) => atMs < heardMs);
   for (const { key } of [...heard, ...fleet.clients[left].acknowledged])
     assert.equal(cluster.read(survivor.node, key), key, `the recovery lacks ${key}`);
-  fleet.kept = left;
+  // The survivor comes first, since an empty host of its site may join a cluster that still serves.
+  fleet.kept = [survivor, ...hosts.filter((host) => host !== survivor)];
   // The old site returns at once, while the survivors join, or after that.
   await fleet.run(cluster.prng.pick([0, 2_000, LONG_MS]));
   fleet.heal();

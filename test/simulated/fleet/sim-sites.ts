@@ -34,8 +34,8 @@ export class TwoSites implements World {
   /** The leaders' decisions since the start was complete. */
   readonly decisions: string[] = [];
   readonly operator = new Operator(this);
-  /** After a recovery, the site that the operator keeps if a fork is reported. */
-  kept: Site | undefined;
+  /** After a recovery, the hosts that the operator keeps if a fork is reported. */
+  kept: readonly SimulatedHost[] | undefined;
   #isCut = false;
   #running: Promise<unknown> = Promise.resolve();
 
@@ -126,7 +126,7 @@ export class TwoSites implements World {
     for (let left = ms; left > 0; left -= SAMPLE_MS) {
       await this.cluster.run(Math.min(left, SAMPLE_MS));
       if (this.kept === undefined) assertNoOperatorNeeded(this);
-      else await this.operator.attend(this.hostsOf(this.kept));
+      else await this.operator.attend(this.kept);
       for (const { running } of this.cluster.live) {
         const { clusterId, incarnation } = running;
         if (incarnation !== undefined) this.clusters.add(`${clusterId}/${incarnation}`);
