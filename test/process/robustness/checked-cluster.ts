@@ -60,7 +60,11 @@ export class CheckedCluster {
   }
 
   /** Returns all problems so far. No request may be in flight, and all members must be running. */
-  async verdict(options: { readonly haveLeasesEnded: boolean }): Promise<Problem[]> {
+  async verdict(options: {
+    readonly haveLeasesEnded: boolean;
+    /** Whether the clients' last watches must get every event, too. */
+    readonly endsWatches?: boolean;
+  }): Promise<Problem[]> {
     const { members } = this.cluster;
     const revisions = await Promise.all(members.map((member) => revisionOf(member)));
     const stores = await Promise.all(members.map((member) => storeOf(member)));
@@ -70,6 +74,12 @@ export class CheckedCluster {
     const leasesLeft = options.haveLeasesEnded ? await leasesOf(members) : [];
     const differences = await this.#differences(endRevision);
     const late = await this.#untilShown(endRevision);
+    if (options.endsWatches) {
+      // A write that timed out may have committed just now. The check names a watch that is stuck.
+      const haveReached = () => this.traffic.watchesHaveReached(endRevision);
+      await poll("the watches catch up", haveReached, SHOWN_MS_MAX).catch(() => undefined);
+      this.traffic.end();
+    }
     // No awaits from here on: another lease may expire, and the watches would record its events.
     const { chronicle, problems } = chronicleOf(this.traffic.side.recorder);
     const ending = { leasesLeft, leaseToleranceMs: 0, compactedRevision: 0, stores };

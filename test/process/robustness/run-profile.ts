@@ -135,9 +135,8 @@ class ProfileRun {
     await this.#checked.traffic.stop();
     const hasLeases = this.#checked.traffic.side.profile.leaseClients > 0;
     if (hasLeases) await pause(this.#checked.traffic.leaseMaxMs + LEASE_SLACK_MS);
-    // Include the clients' last watches in the checks.
-    this.#checked.traffic.end();
-    return this.#report(answered / seconds, await this.#checked.verdict({ haveLeasesEnded: true }));
+    const problems = await this.#checked.verdict({ haveLeasesEnded: true, endsWatches: true });
+    return this.#report(answered / seconds, problems);
   }
 
   async #strike(untilMs: number): Promise<void> {

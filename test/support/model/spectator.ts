@@ -34,6 +34,15 @@ export class Spectator {
     if (this.#watch === undefined) this.#open();
   }
 
+  /** Whether the open watch has been told that it is at `revision`. If not, it asks again. */
+  hasReached(revision: number): boolean {
+    const watch = this.#watch;
+    if (watch === undefined || watch.request.startRevision > revision) return true;
+    if (watch.responses.some((one) => one.isProgress && one.revision >= revision)) return true;
+    this.#handle?.requestProgress();
+    return false;
+  }
+
   /** Call this once all events have had time to arrive. */
   end(): void {
     if (this.#watch !== undefined)

@@ -57,6 +57,10 @@ export class Traffic {
     this.#running = [];
   }
 
+  watchesHaveReached(revision: number): boolean {
+    return this.#spectators.filter((spectator) => !spectator.hasReached(revision)).length === 0;
+  }
+
   /** Closes the watches. Those that are still open must have received every event by now. */
   end(): void {
     for (const spectator of this.#spectators) spectator.end();
