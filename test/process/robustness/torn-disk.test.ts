@@ -139,7 +139,9 @@ test("torn disk: a compaction and a defragmentation", { skip }, async (t) => {
 
 test("torn disk: a learner installs a snapshot", { skip }, async (t) => {
   const site = new Site(t);
-  const leader = await site.start({ dataDirectory: temporaryDirectory("leader"), flags: EAGER });
+  // The leader loses power too. Otherwise it would know more than the state, and see a rollback.
+  const leaderOptions = { dataDirectory: join(site.disk.path, "leader"), flags: EAGER };
+  const leader = await site.start(leaderOptions);
   await site.write(leader.client, 40, 100_000);
   await leader.server.says("saved snapshot", { times: 2 });
   const ports = { client: await freePort(), peer: await freePort() };
@@ -152,16 +154,23 @@ test("torn disk: a learner installs a snapshot", { skip }, async (t) => {
     `--initial-cluster=${first.name}=${urlOf(leader.server.ports)},learner=${urlOf(ports)}`,
     "--initial-cluster-state=existing",
   ];
-  const join = async () => {
+  const startBoth = async (position?: number) => {
+    const options = { ...leaderOptions, ports: leader.server.ports };
+    const { server, client, end } = await site.start(options);
+    if (position === undefined) {
+      await site.write(client, 11);
+      await server.says("saved snapshot");
+    }
     const learner = await site.start({ ports, flags, isReadyAwaited: false });
     await learner.server.says("ready to serve client requests");
-    return learner;
+    return { ...learner, end: async () => void (await Promise.all([learner.end(), end()])) };
   };
+  await leader.server.stop();
   await site.disk.record();
-  const { server, end } = await join();
-  await server.says(/applied snapshot|restored snapshot|installed/);
+  const { server, end } = await startBoth();
+  await server.says("applied snapshot");
   await end();
-  await site.checkStates(join);
+  await site.checkStates(startBoth);
 });
 
 test("torn disk: a restore → complete, or refused until it is repeated", { skip }, async (t) => {
