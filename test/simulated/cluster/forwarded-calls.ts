@@ -6,20 +6,20 @@ import type { ClusterNode } from "./node.ts";
 export class ForwardedCalls {
   /** As they arrive at the serving members. */
   readonly counts = { forwardedCalls: 0, forwardedWatches: 0, forwardedRenewals: 0 };
-  /** By the client's address. */
-  readonly #followed = new Map<string, (node: ClusterNode) => void>();
+  readonly #followed = new Set<{ address: string; run: (node: ClusterNode) => void }>();
 
   arrived(node: ClusterNode, { path, peer }: ServerCall): void {
     if (path.endsWith("/Watch")) this.counts.forwardedWatches += 1;
     else if (path.endsWith("/LeaseKeepAlive")) this.counts.forwardedRenewals += 1;
     else this.counts.forwardedCalls += 1;
-    this.#followed.get(peer.address)?.(node);
+    for (const { address, run } of this.#followed) if (address === peer.address) run(node);
   }
 
   /** Calls `run` with each member that a client's call reaches, until the result is called. */
   follow({ address }: PeerInfo, run: (server: ClusterNode) => void): () => void {
-    this.#followed.set(address, run);
-    return () => void this.#followed.delete(address);
+    const follower = { address, run };
+    this.#followed.add(follower);
+    return () => void this.#followed.delete(follower);
   }
 
   /**

@@ -45,6 +45,8 @@ export class RpcEndpoint implements Endpoint {
   readonly #cluster: SimulatedCluster;
   readonly #node: ClusterNode;
   readonly #isSlow: () => boolean;
+  /** Each client keeps its connection. */
+  readonly #ports = new Map<string, number>();
   #streams: RpcWatchStream[] = [];
 
   constructor(cluster: SimulatedCluster, node: ClusterNode, isSlow = () => false) {
@@ -54,7 +56,7 @@ export class RpcEndpoint implements Endpoint {
     this.#isSlow = isSlow;
   }
 
-  async call(request: Request, timeoutMs: number): Promise<Outcome> {
+  async call(request: Request, timeoutMs: number, client = ""): Promise<Outcome> {
     const [cluster, node] = [this.#cluster, this.#node];
     if (request.kind === "alarm" || request.kind === "defragment") {
       return new MemberEndpoint(cluster, node, 0).call(request, timeoutMs);
@@ -62,7 +64,8 @@ export class RpcEndpoint implements Endpoint {
     cluster.calls += 1;
     const name = `${this.name} call ${cluster.calls}`;
     cluster.note(`${name}: ${briefly(request)}`);
-    const peer = { address: `client:${cluster.calls}`, isTls: false };
+    if (!this.#ports.has(client)) this.#ports.set(client, cluster.calls);
+    const peer = { address: `client:${this.#ports.get(client)}`, isTls: false };
     let isBelieved = true;
     const forget = cluster.forwarded.onUntrusted(peer, node, () => void (isBelieved = false));
     const [method, bytes, decode] = exchangeOf(request);

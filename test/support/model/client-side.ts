@@ -53,7 +53,7 @@ export class ClientSide {
     const endpoint = this.pick(client);
     if (endpoint === undefined) return undefined;
     const call = this.recorder.call(client, endpoint.name, request);
-    const outcome = await endpoint.call(request, this.profile.timeoutMs);
+    const outcome = await endpoint.call(request, this.profile.timeoutMs, client);
     this.recorder.returned(call, outcome);
     if (outcome.kind === "ok") {
       this.known = Math.max(this.known, outcome.response.revision);

@@ -16,8 +16,8 @@ export interface WatchHandle {
 
 export interface Endpoint {
   readonly name: string;
-  /** One attempt. Always resolves, after `timeoutMs` at the latest. */
-  call(request: Request, timeoutMs: number): Promise<Outcome>;
+  /** One attempt. Always resolves, after `timeoutMs` at the latest. A client has one connection. */
+  call(request: Request, timeoutMs: number, client?: string): Promise<Outcome>;
   watch(request: WatchRequest, handlers: WatchHandlers): WatchHandle;
 }
 

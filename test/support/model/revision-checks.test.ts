@@ -20,6 +20,13 @@ test("revision checks: an older revision in a concurrent call, or from another m
   assert.deepEqual(found(run), []);
 });
 
+test("revision checks: a serializable read is behind only another client → accepted", () => {
+  const run = new HandWrittenRun();
+  run.putNow("a", "1");
+  run.call(READ, "other").done(1);
+  assert.deepEqual(found(run), []);
+});
+
 test("revision checks: a read and a new watch are behind an earlier write → both reported", () => {
   const run = new HandWrittenRun();
   run.putNow("a", "1");
@@ -32,7 +39,7 @@ test("revision checks: a read and a progress notification are behind an event �
   const run = new HandWrittenRun();
   const watch = run.watch();
   run.show(watch, run.put("a", "1"));
-  run.call(READ).done(1);
+  run.call({ ...READ, isSerializable: false }).done(1);
   run.progress(watch, 1);
   assert.deepEqual(found(run), ["revision 1 after 2", "progress 1 after 2"]);
 });

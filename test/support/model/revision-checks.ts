@@ -1,6 +1,7 @@
 /**
- * Checks that the clients of one endpoint never see its revision go backwards, even in a
- * serializable read. A restart may lose revisions, so each process needs a name of its own.
+ * Checks that the clients of one endpoint never see its revision go backwards. A serializable read
+ * may be behind other clients, but not behind its own client's calls. A restart may lose
+ * revisions, so each process needs a name of its own.
  */
 import type { Call, Problem, RunRecord, WatchRecord } from "./history.ts";
 import { name } from "./linearizable.ts";
@@ -11,6 +12,7 @@ const PROBLEMS_MAX = 10;
 /** A response that arrived at position `at`, or with `requester`, one that was requested there. */
 interface Sighting {
   readonly at: number;
+  /** A member, or one client's connection to it. */
   readonly member: string;
   readonly revision: number;
   readonly requester?: () => string;
@@ -36,9 +38,13 @@ function ofCall(call: Call): Sighting[] {
   if (request.kind === "alarm" || request.kind === "defragment") return [];
   if (outcome.kind !== "ok") return [];
   const { revision } = outcome.response;
+  const connection = `${member} ${call.client}`;
+  const isLocal = request.kind === "kv" && request.isSerializable;
+  const requester = (): string => name(call);
   return [
-    { at: call.calledAt, member, revision, requester: () => name(call) },
+    { at: call.calledAt, member: isLocal ? connection : member, revision, requester },
     { at: call.returnedAt, member, revision },
+    { at: call.returnedAt, member: connection, revision },
   ];
 }
 
