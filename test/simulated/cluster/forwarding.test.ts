@@ -217,6 +217,19 @@ test("forwarding: 200 watches of one key → they wait for their member, and ano
   assert.deepEqual([revisionsOf(single), crowd.hosts.length], [written, 1]);
 });
 
+test("forwarding: 20 streams repeat one large event → all get the later ones while the fault lasts", async (t) => {
+  const world = await setUp(t);
+  const { cluster, leader, follower } = world;
+  const streams = Array.from({ length: 20 }, () => world.clientOf(follower).stream(WATCH, WATCH_K));
+  await cluster.run(100);
+  await untilForwarding(world);
+  const written = [await cluster.settled(cluster.putOn(leader, "k", "x".repeat(50_000)))];
+  await cluster.run(500);
+  written.push(await cluster.settled(cluster.putOn(leader, "k", "1")));
+  await cluster.run(8_000);
+  for (const stream of streams) assert.deepEqual(revisionsOf(stream), written);
+});
+
 for (const hasOldPeers of [false, true]) {
   test(`forwarding: the alarms of a member ${hasOldPeers ? "whose peers do not accept the call → it" : "whose disk hangs → a peer"} answers`, async (t) => {
     const world = await setUp(t);

@@ -45,7 +45,7 @@ export class WatchSource implements MovableStream {
   #link: PeerLink | undefined;
   /** After a peer has ended the stream, the stream is not forwarded again before this time. */
   #retryMs = 0;
-  /** Set if its events were too many repeats for the link. It then waits for this member. */
+  /** Set if its events were too many repeats for the link. It then waits at this member. */
   #isTooCostly = false;
 
   constructor(context: RpcContext, call: ServerStream, sink: MovingSink) {
@@ -64,7 +64,14 @@ export class WatchSource implements MovableStream {
   }
 
   check(): number {
-    if (this.#context.member.serving.state === "serving") this.#isTooCostly = false;
+    const { member, failover, clock } = this.#context;
+    const { repeats } = failover.forwarder;
+    if (member.serving.state === "serving") {
+      this.#isTooCostly = false;
+      repeats.forgetStreams();
+    } else if (this.#isTooCostly && this.isLocal) {
+      this.#isTooCostly = !repeats.resumes(this, clock.monotonicMs());
+    }
     const moves = this.follow(false);
     if (this.isLocal) this.#redirect();
     return moves;
