@@ -20,8 +20,9 @@ const STANDARD_BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 const URL_BASE64 = /^[\w-]*={0,2}$/;
 
 const COMPARE = "etcdserverpb.Compare";
+const PERMISSION = "authpb.Permission";
 /** The messages in which an ignored enum name would change what is written, or who may read. */
-const STRICT_ENUMS = new Set([COMPARE, "authpb.Permission"]);
+const STRICT_ENUMS = new Set([COMPARE, PERMISSION]);
 const WRITES = new Set(
   ["TxnRequest", "RequestOp", "PutRequest", "DeleteRangeRequest"].map(
     (name) => `etcdserverpb.${name}`,
@@ -64,9 +65,10 @@ function writeMessage(type: MessageType, json: object): void {
   }
 }
 
-/** Whether an unknown field is part of a comparison, or looks like comparisons or operations. */
+/** Whether an unknown field looks like a comparison, a part of one, an operation or a right. */
 function mayBeCondition(type: MessageType, value: unknown): boolean {
   if (type.name === COMPARE) return value !== null;
+  if (type.name === PERMISSION) return typeof value === "string" && /^(read)?write$/i.test(value);
   return WRITES.has(type.name) && [value].flat().some(isComparisonOrOperation);
 }
 
@@ -86,7 +88,7 @@ function isObject(value: unknown): value is object {
 function unknownField(type: MessageType): InvalidJson {
   const names = [...type.byTag.values()].map(({ name }) => name).join(", ");
   return new InvalidJson(
-    `${type.name} has an unknown field that may be a condition: expected only ${names}`,
+    `${type.name} has an unknown field that must not be ignored: expected only ${names}`,
   );
 }
 

@@ -190,7 +190,7 @@ test("gateway: a misspelled condition → refused, while other unknown fields ar
     { success: [{ ...success[0], compare: [compare] }] },
     { compare: [{ key: "aw==", target: "MOD", modrevision: 5 }], success },
   ]) {
-    assert.throws(() => txn(json), /unknown field that may be a condition/, JSON.stringify(json));
+    assert.throws(() => txn(json), /unknown field that must not be ignored/, JSON.stringify(json));
   }
   assert.throws(() => txn({ compare: [{ ...compare, result: "LT" }] }), /one of EQUAL, GREATER/);
   assert.throws(() => txn({ compare: [{ ...compare, target: "MODIFY" }] }), /one of VERSION/);
@@ -206,4 +206,6 @@ test("gateway: a misspelled permission type → refused, instead of granting rea
     encode("/etcdserverpb.Auth/RoleGrantPermission", JSON.stringify({ perm: { permType } }));
   assert.throws(() => grant("WRITE_ONLY"), /one of READ, WRITE, READWRITE/);
   assert.deepEqual(grant("write"), grant("WRITE"));
+  const misnamed = '{"perm":{"perm_type":"READWRITE"}}';
+  assert.throws(() => encode("/etcdserverpb.Auth/RoleGrantPermission", misnamed), /only permType/);
 });
