@@ -389,7 +389,7 @@ function coreOf(options: ClientOptions, io: ClientSeams): Core {
     jitter,
     timeoutMs: options.timeoutMs ?? TIMEOUT_MS_DEFAULT,
     sendBytesMax: options.sendBytesMax ?? SEND_BYTES_MAX_DEFAULT,
-    credentials: user === undefined ? undefined : { name: user.name, password: user.password },
+    credentials: user ? { name: user.name, password: user.password } : undefined,
     token: options.token,
     requireLeader: options.requireLeader ?? false,
     waitsForQuota: options.waitsForQuota ?? false,

@@ -25,6 +25,7 @@ test("options: an invalid value or a misspelled name → TypeError, and nothing 
     [() => kv.get("k", { timeout: 5, withIncarnation: true }), /"timeoutMs"/],
     [() => kv.getStream("k", { keyOnly: true }), /"keysOnly"/],
     [() => kv.delete("k", { withPrefix: true }), /"prefix"/],
+    [() => kv.delete("k", { prefix: true, limit: 1 }), /removes every key/],
     [() => kv.delete("k", { perfix: true }), /"prefix"/],
     [() => kv.update("k", () => "v", { ttl: 5 }), /"ttlSeconds"/],
     [() => kv.increment("k", 1, { leaseId: 5n }), /"lease"/],
@@ -66,4 +67,10 @@ test("options: other properties, and values that have always worked → are acce
   world.server(0).behavior = () => headerAnswer();
   await world.end(world.client.kv.put("k", "v", { lease: false }));
   world.client.close();
+});
+
+test("options: the user is the falsy result of a condition → no login", () => {
+  for (const user of ["", false]) {
+    assert.doesNotThrow(() => connect({ endpoints: "http://127.0.0.1:1", user }).close());
+  }
 });

@@ -24,7 +24,15 @@ const ID: Rule = {
   accepts: (value) => typeof value === "bigint" || typeof value === "string" || value === false,
 };
 const FUNCTION: Rule = { expected: "a function", accepts: (value) => typeof value === "function" };
-const OBJECT: Rule = { expected: "an object", accepts: (value) => typeof value === "object" };
+const OBJECT: Rule = {
+  expected: "an object",
+  accepts: (value) => typeof value === "object" || !value,
+};
+/** For an option with which a read selects keys. */
+const ONLY_IN_GET: Rule = {
+  expected: "left out, since a delete removes every key in its range",
+  accepts: (value) => !value,
+};
 
 function oneOf(...names: readonly string[]): Rule {
   const expected = `one of "${names.join('", "')}"`;
@@ -88,7 +96,16 @@ export const PUT = new OptionCheck({
   ttlSeconds: TTL,
 });
 
-export const DELETE = new OptionCheck({ ...call, ...span, prevKv });
+export const DELETE = new OptionCheck({
+  ...call,
+  ...span,
+  prevKv,
+  limit: ONLY_IN_GET,
+  minModRevision: ONLY_IN_GET,
+  maxModRevision: ONLY_IN_GET,
+  minCreateRevision: ONLY_IN_GET,
+  maxCreateRevision: ONLY_IN_GET,
+});
 export const COMMIT = new OptionCheck({ ...call, withIncarnation: BOOLEAN });
 export const COMPACT = new OptionCheck({ ...call, physical: TRUTHY });
 
