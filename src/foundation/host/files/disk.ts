@@ -251,7 +251,10 @@ export const hostDisk: Disk = {
   rename: (source, target) => fs.promises.rename(source, target),
   remove: (path) => fs.promises.rm(path, { recursive: true }),
   async syncDirectory(directory) {
-    const descriptor = await openDescriptor(directory, fs.constants.O_RDONLY);
+    // Only a directory that may be read can be synced. The parent of ours may have mode 0711.
+    const opening = openDescriptor(directory, fs.constants.O_RDONLY);
+    const descriptor = await opening.catch(ignoring("EACCES"));
+    if (descriptor === undefined) return;
     try {
       await settle(directory, (done) => fs.fsync(descriptor, done));
     } finally {

@@ -13,8 +13,8 @@ export interface MemberDirectories {
   readonly walDirectory: string | undefined;
 }
 
-/** The errors of a parent that is unreadable or read-only, as that of a mount point can be. */
-const NOT_SYNCABLE: ReadonlySet<string | undefined> = new Set(["EACCES", "EINVAL", "EROFS"]);
+/** The errors of a parent that is read-only, as that of a mount point can be. */
+const NOT_SYNCABLE: ReadonlySet<string | undefined> = new Set(["EINVAL", "EROFS"]);
 
 /** Creates the data and WAL directories if they are missing. Rejects with HostError. */
 export async function makeMemberDirectories(directories: MemberDirectories): Promise<void> {

@@ -75,7 +75,7 @@ export class FileDraft implements Disposable {
       return this.#overwrite();
     }
     this.#isDiscardable = false;
-    if (this.#isSynced) syncPath(dirname(this.#target));
+    if (this.#isSynced) syncDirectory(dirname(this.#target));
   }
 
   #overwrite(): void {
@@ -174,6 +174,15 @@ function tryChown(descriptor: number, uid: number, gid: number): boolean {
 /** Whether chown was not allowed. EINVAL means that the user namespace does not map the ID. */
 export function isChownRefusal(error: unknown): boolean {
   return ["EPERM", "EINVAL"].includes(failureOf(error));
+}
+
+/** A directory that may be written but not read, such as a drop box, cannot be synced. */
+function syncDirectory(path: string): void {
+  try {
+    syncPath(path);
+  } catch (error) {
+    if (failureOf(error) !== "EACCES") throw error;
+  }
 }
 
 function syncPath(path: string): void {
