@@ -173,6 +173,7 @@ export const ENTRY_POINTS: readonly string[] = [
   "src/main.ts",
   "src/programs/guard/process/exec.ts",
   "src/programs/guard/process/watchdog.ts",
+  "src/programs/server/upgrade/main.ts",
 ];
 
 /** Files that may have up to 1 500 lines: one state machine each, its control flow in one place. */

@@ -53,7 +53,7 @@ class Site {
     const server = await start(kind, { dataDirectory: this.dataDirectory, ...options });
     const client = connect({ endpoints: server.url, timeoutMs: 60_000 });
     const end = async (): Promise<void> => {
-      await client.close();
+      client.close();
       await server.kill();
     };
     this.#t.after(end);

@@ -15,7 +15,7 @@ const LEADERLESS_MS = 15_000;
 /** Under load, some entries are always in flight. */
 const LAG_ENTRIES_MAX = 1_000;
 /** A member may be away for this many times --dead-after, while its host unpacks and replays. */
-const PATIENCE = 5;
+const TIMEOUT_FACTOR = 5;
 
 export interface SeenMember {
   readonly id: string;
@@ -42,7 +42,7 @@ export interface Turn {
 
 export class Turns {
   readonly #deadAfterMs: number;
-  /** Since when each obstacle has been seen without a break. */
+  /** Since when each reason to wait has been seen without a break. */
   #since = new Map<string, number>();
 
   constructor(deadAfterMs: number) {
@@ -53,16 +53,16 @@ export class Turns {
   next(sight: Sight, nowMs: number): Turn {
     const before = this.#since;
     this.#since = new Map();
-    const lasted = (obstacle: string): number => {
-      const sinceMs = before.get(obstacle) ?? nowMs;
-      this.#since.set(obstacle, sinceMs);
+    const lasted = (reason: string): number => {
+      const sinceMs = before.get(reason) ?? nowMs;
+      this.#since.set(reason, sinceMs);
       return nowMs - sinceMs;
     };
     if (sight.kind === "no member") return { verdict: "go", why: "no member runs on this host" };
     const count = sight.kind === "members" ? sight.members.length : 1;
-    const patienceMs = PATIENCE * this.#deadAfterMs;
+    const timeoutMs = TIMEOUT_FACTOR * this.#deadAfterMs;
     const wait = (why: string, lastedMs = 0): Turn => {
-      const isOver = lastedMs >= patienceMs || nowMs >= count * (patienceMs + count * SLOT_MS);
+      const isOver = lastedMs >= timeoutMs || nowMs >= count * (timeoutMs + count * SLOT_MS);
       return { verdict: isOver ? "refuse" : "wait", why };
     };
     if (sight.kind === "unreachable") {
