@@ -138,6 +138,21 @@ for (const options of [{}, { isBare: true }]) {
   });
 }
 
+test("failover: all links drop for 4 s → no read-only transaction of the Go client fails", async (t) => {
+  const { cluster, clientOf, leader, follower, isolate, failuresOf } = await setUp(t);
+  isolate(leader);
+  isolate(follower);
+  await cluster.run(500);
+  const calls: Promise<string>[] = [];
+  for (let count = 0; count < 20; count += 1) {
+    const client = clientOf(...cluster.nodes);
+    calls.push(client.call("/etcdserverpb.KV/Txn", Buffer.alloc(0), 20_000));
+    await cluster.run(175);
+  }
+  cluster.network.heal();
+  assert.deepEqual(await failuresOf(calls), []);
+});
+
 test("failover: all disks hang, one just before the others → the leader is not deposed", async (t) => {
   for (let seed = 1; seed <= 4; seed += 1) {
     const { cluster, clientOf, leader, follower, other, load, failuresOf } = await setUp(t, seed);

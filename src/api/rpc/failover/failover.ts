@@ -408,7 +408,7 @@ export class Failover {
   }
 
   #redirect(call: ServerStream, taken: Taken): void {
-    const outcome = this.#outage.redirect(call, taken.request, taken.scope === "write");
+    const outcome = this.#outage.redirect(call, taken.request);
     if (outcome === "stays") return this.#route(call, taken);
     if (outcome === "refused") return void (this.redirected += 1);
     this.#take(call, taken);

@@ -15,7 +15,12 @@ import type { Clock } from "#io";
 import { isReady, isStall, type MemberServing } from "#member";
 import { failCall } from "../status.ts";
 import { DEADLINE_SKEW_MS, Refusals } from "./refusals.ts";
-import { type StreamRefusal, retriedRefusalOf, retriesNoConnection } from "./retries.ts";
+import {
+  type StreamRefusal,
+  retriedRefusalOf,
+  retriesAnyRefusal,
+  retriesNoConnection,
+} from "./retries.ts";
 import type { SeenRevisions } from "./seen-revisions.ts";
 
 /**
@@ -98,11 +103,11 @@ export class Redirects {
    * Tries to redirect a call for which `mayMove` is true. Returns "later" if it is too early and
    * the caller must try again, or "stays" if the call cannot be redirected.
    */
-  redirect(call: ServerCall, request: Buffer, isWrite: boolean): "refused" | "later" | "stays" {
+  redirect(call: ServerCall, request: Buffer): "refused" | "later" | "stays" {
     const connection = call.connection as CallConnection;
     const client = this.#clientOf(connection);
     const nowMs = this.#clock.monotonicMs();
-    const means = this.#meansOf(call, request, isWrite, client);
+    const means = this.#meansOf(call, request, client);
     if (means === "none") {
       this.askToReconnect(call);
       this.#staying.add(call);
@@ -172,20 +177,14 @@ export class Redirects {
   }
 
   /**
-   * Chooses how to refuse a call so that its client retries it. Writes get an error status where
-   * possible: gRPC retries a reset only once, so a second reset by another stalled member would
-   * fail the write.
+   * Chooses how to refuse a call so that its client retries it. gRPC retries a reset only once, and
+   * another stalled member may reset the call again, so most calls get an error status if they can.
    */
-  #meansOf(
-    call: ServerCall,
-    request: Buffer,
-    isWrite: boolean,
-    client: Client,
-  ): StreamRefusal | "status" | "none" {
+  #meansOf(call: ServerCall, request: Buffer, client: Client): StreamRefusal | "status" | "none" {
     if (this.#refusals.isFull) return "none";
     const takesStatus = retriesNoConnection(call);
     const refusal = retriedRefusalOf(call, request);
-    if (refusal !== undefined && !(isWrite && takesStatus)) return refusal;
+    if (refusal !== undefined && (!takesStatus || retriesAnyRefusal(call))) return refusal;
     return takesStatus && client.verdict !== "came back" ? "status" : "none";
   }
 

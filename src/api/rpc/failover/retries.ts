@@ -38,6 +38,15 @@ export function retriedRefusalOf(call: ServerCall, request: Buffer): StreamRefus
   })?.[3];
 }
 
+/** The reads that etcd's Go client repeats after any `Unavailable`. A transaction is never one. */
+const REPEATED_READ =
+  /\/(Range|Watch|Lease(TimeToLive|Leases|KeepAlive)|MemberList|(User|Role)(Get|List))$/;
+
+/** For a client that `retriesNoConnection`: whether it also retries the call after many resets. */
+export function retriesAnyRefusal(call: ServerCall): boolean {
+  return REPEATED_READ.test(call.path);
+}
+
 export function retriesOf(call: ServerCall, request: Buffer): Retries {
   if (retriesNoConnection(call)) return "often";
   return retriedRefusalOf(call, request) === "reset" ? "once after a reset" : "perhaps";
