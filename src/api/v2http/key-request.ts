@@ -28,7 +28,7 @@ const CONDITIONS: ReadonlyMap<string, readonly string[]> = new Map([
   ["DELETE", ["prevIndex", "prevValue"]],
 ]);
 /** Matches the name of a parameter that is meant as a condition. */
-const CONDITION = /^\W*prev/i;
+const CONDITION = /^\W*prev(?!iew|ent)/i;
 
 export interface KeyRequest {
   /** The normalized key: it starts with "/", and has no empty, "." or ".." segment. */

@@ -180,6 +180,7 @@ test("v2: a condition that is misspelled, or that the method lacks → refused, 
   // Other unknown parameters, and conditions that ask for nothing more, are accepted.
   const accepted = [
     ["GET", "/k?prevvalue=other", "", "get"],
+    ["PUT", "/k?value=new&preview=1", "", "set"],
     ["PUT", "/k?value=new&_=1", "", "set"],
     ["POST", "/d?value=new&prevExist=false&prevIndex=0", "", "create"],
     ["DELETE", "/k?prevExist=true", "prevValue=new", "compareAndDelete"],
