@@ -124,7 +124,7 @@ export async function turnProgram(): Promise<string> {
     write: false,
     platform: "node",
     target: "node24",
-    define: { "import.meta.url": '"file:///opt/holdfast/dist/program/main.js"' },
+    define: { "import.meta.url": '"file:///opt/holdfast/package.json"' },
     plugins: [withoutSideEffects],
     minifyWhitespace: true,
     lineLimit: 200,
