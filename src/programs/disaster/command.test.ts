@@ -195,10 +195,11 @@ test("holdfast disaster: the peers are asked → only those that do not respond 
   const member = { kind: "member", clusterId: 0xc1n, hasLeader: true } as const;
   const served = await disasterWith(member, directory);
   assert.equal(served.code, 1);
-  assert.match(served.stdout, /^m2 is running at \S+, and reports a leader[^]*nothing is lost/m);
+  assert.match(served.stdout, /^m2 is running at \S+, and reports a leader[^]*needs no recovery/m);
   assert.doesNotMatch(served.stdout, /are lost|disaster recover/);
   for (const [answer, says] of [
     [{ ...member, hasLeader: false }, /reports no leader[^]*are not here \(m2, m3\)/],
+    [{ ...member, hasLeader: undefined }, /does not say whether it has a leader[^]*are not here/],
     [
       { kind: "unknown", error: "bad certificate" },
       /m2 may be running.*bad certificate[^]*not here/,

@@ -16,9 +16,9 @@ import {
 } from "./verdict.ts";
 
 const STILL_SERVED = [
-  "The cluster is running, so nothing is lost: start this member as it is.",
-  "A recovery would not stop the cluster. At this member's address, the recovered data would",
-  "refuse clients until you choose a side. At another address, it would be a separate cluster.",
+  "The cluster has a leader, so it needs no recovery: start this member as it is.",
+  "At this member's address, recovered data would refuse clients until you choose a side, but",
+  "could stop hosts that run 0.7.0 or older. At another address, it would be a separate cluster.",
 ];
 
 export function survivorText(survivor: Survivor): string {
@@ -104,13 +104,15 @@ export function verdictText(assessment: RecoveryAssessment): string {
 function answerText({ name, url, answer }: Missing["asked"][number]): string {
   switch (answer.kind) {
     case "member":
+      if (answer.hasLeader === undefined)
+        return `${name} is running at ${url}, and does not say whether it has a leader.`;
       return `${name} is running at ${url}, and reports ${answer.hasLeader ? "a" : "no"} leader.`;
     case "silent":
       return `${name} does not respond at ${url} (${answer.error}).`;
     case "unknown":
       return (
-        `WARNING: ${name} may be running. Something listens at ${url}, but does not answer this ` +
-        `command, which has no peer certificate (${answer.error}). Check it with "holdfast health".`
+        `WARNING: ${name} may be running. Something listens at ${url}, but does not answer as a ` +
+        `member (${answer.error}). This command has no peer certificate; run "holdfast health".`
       );
   }
 }
