@@ -81,12 +81,14 @@ interface GeneratedHeader {
   readonly memberId: bigint;
   readonly revision: bigint;
   readonly raftTerm: bigint;
+  readonly leaderId: bigint;
 }
 
 function optionalHeader(header: GeneratedHeader | undefined): t.ResponseHeader | undefined {
   if (header === undefined) return undefined;
-  const { clusterId, memberId, revision, raftTerm } = header;
-  return { clusterId, memberId, revision: Number(revision), raftTerm: Number(raftTerm) };
+  const { clusterId, memberId, revision, raftTerm, leaderId } = header;
+  const numbers = { revision: Number(revision), raftTerm: Number(raftTerm) };
+  return { clusterId, memberId, ...numbers, ...(leaderId !== 0n && { leaderId }) };
 }
 
 function headerOf(header: GeneratedHeader | undefined): t.ResponseHeader {

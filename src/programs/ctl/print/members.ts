@@ -114,6 +114,7 @@ export function wireHeader(header: ResponseHeader) {
     memberId: header.memberId,
     revision: BigInt(header.revision),
     raftTerm: BigInt(header.raftTerm),
+    leaderId: header.leaderId ?? 0n,
   };
 }
 
