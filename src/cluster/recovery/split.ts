@@ -146,6 +146,8 @@ function reasonOf(ours: Side, theirs: Side, rule: Rule): string {
     return `it was restored from a backup, but the old cluster still runs on ${names}`;
   if (origin === "recovered" && originOf(theirs.head, ours.head) === undefined)
     return `it was recovered as a new cluster, but the old cluster still runs on ${names}`;
-  const since = rule === "serving" ? ", which it did before this side started" : "";
+  // A side on 0.7.0 counts as serving, but does not report since when.
+  const wasFirst = rule === "serving" && theirs.hosts.some(({ member }) => member?.isIncumbent);
+  const since = wasFirst ? ", which it did before this side started" : "";
   return `the cluster has split, and the side of ${names} serves the clients${since}`;
 }

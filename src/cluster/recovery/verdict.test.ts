@@ -89,6 +89,13 @@ test("verdictOn: the other side runs 0.7.0 → its own verdict stands, so that o
   assert.equal(verdictOn([asFenced(UNUSED), asFenced(asOld(A))]).kind, "run");
 });
 
+test("verdictOn: a fence says that the other side served first → only if that side reports it", () => {
+  const reason = (other: HostFacts): string =>
+    JSON.stringify(verdictOn([alone("c", { isRestored: false }), other]));
+  assert.match(reason(serving(A)), /before this side started/);
+  assert.match(reason(asOld(A)), /the side of a serves the clients"/);
+});
+
 test("verdictOn: the recovery that replaced a host is undone → it serves again once all members show that", () => {
   const held = { ...voter("a", LATE), replacedBy: successor("c", EARLY).cluster };
   const [b, c] = [{ ...held, ...voter("b", LATE) }, voter("c", EARLY)];
