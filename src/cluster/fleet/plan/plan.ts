@@ -236,7 +236,8 @@ function removeGone(view: FleetView, { all, dead, staying }: Voters): FleetPlan 
 }
 
 function deathOf({ isHung }: FleetMemberView, { deadAfterMs }: FleetView): string {
-  return `${isHung ? "its disk has hung" : "down"} for more than ${seconds(deadAfterMs)}`;
+  const state = isHung ? "its disk has hung" : "down or cut off";
+  return `${state} for more than ${seconds(deadAfterMs)}`;
 }
 
 function hungText(members: readonly FleetMemberView[]): string {
