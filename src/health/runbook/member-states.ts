@@ -99,6 +99,19 @@ const CHOOSE =
 
 const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 
+/** What a member knows after its request to be replaced has failed. */
+interface Unreplaced {
+  /** The errors of that request, if any peer gave one. */
+  readonly errors?: readonly string[];
+}
+
+function noLeaderText({ errors = [] }: Unreplaced): string {
+  const seen = errors.length === 0 ? "" : ` (${errors.join("; ")})`;
+  return `it reaches no leader that can replace it${seen}`;
+}
+
+type Rollback = Facts<Unreplaced & { evidence: string; revision: number }>;
+
 const FORK: Relations = {
   ...TWO_TIMELINES,
   kind: "fork",
@@ -198,14 +211,15 @@ export const MEMBER_STATES = {
     ),
   ),
   /**
-   * A member's disk was rolled back, and the member cannot be replaced because the other members
-   * have no leader. See [Quorum loss](docs/operating/quorum-loss.md).
+   * A member's disk was rolled back, and the member cannot be replaced because it reaches no leader
+   * that can do so. See [Quorum loss](docs/operating/quorum-loss.md).
    */
-  "rolled-back-no-quorum": related(STUCK, (facts: Facts<{ evidence: string; revision: number }>) =>
+  "rolled-back-no-quorum": related(STUCK, (facts: Rollback) =>
     error(
-      `disk rollback detected (${facts.evidence}); it holds revision ${facts.revision} and ` +
-        "cannot be replaced, because the other members have no leader",
-      "the cluster is unavailable, and a stopped member may hold the only copy of recent writes",
+      `disk rollback detected (${facts.evidence}); it holds revision ${facts.revision}, and ` +
+        noLeaderText(facts),
+      "the cluster may be unavailable, and a stopped member may hold the only copy of " +
+        "recent writes",
       `start any stopped members; if there are none, ${DISASTER} that has the newest data (on ` +
         "any other host, the command tells you which to use); this may discard acknowledged " +
         "writes, so the command first shows what the other hosts would lose",
@@ -215,16 +229,14 @@ export const MEMBER_STATES = {
    * A member kept running after an undetected disk rollback. This member and an intact member may
    * each have writes that the other lacks. See [Split brain](docs/operating/split-brain.md).
    */
-  "rolled-back-forked": related(
-    UNREPLICATED_WRITES,
-    (facts: Facts<{ evidence: string; revision: number }>) =>
-      error(
-        `it kept running after an unnoticed disk rollback (${facts.evidence}); it holds revision ` +
-          `${facts.revision}, and the other members have no leader`,
-        "the cluster is unavailable, and this member and an intact one may each hold " +
-          "acknowledged writes that the other lacks",
-        `start any stopped members; then ${CHOOSE}`,
-      ),
+  "rolled-back-forked": related(UNREPLICATED_WRITES, (facts: Rollback) =>
+    error(
+      `it kept running after an unnoticed disk rollback (${facts.evidence}); it holds revision ` +
+        `${facts.revision}, and ${noLeaderText(facts)}`,
+      "the cluster may be unavailable, and this member and an intact one may each hold " +
+        "acknowledged writes that the other lacks",
+      `start any stopped members; then ${CHOOSE}`,
+    ),
   ),
   /**
    * A member has committed writes that the leader lacks, probably because the disks of other
@@ -240,18 +252,16 @@ export const MEMBER_STATES = {
     ),
   ),
   /**
-   * A member's log conflicts with the logs of members whose disks were rolled back, and the cluster
-   * has no leader. See [Split brain](docs/operating/split-brain.md).
+   * A member's log conflicts with the logs of members whose disks were rolled back, and it
+   * reaches no leader. See [Split brain](docs/operating/split-brain.md).
    */
-  "diverged-no-quorum": related(
-    UNREPLICATED_WRITES,
-    (facts: Facts<{ evidence: string; revision: number }>) =>
-      error(
-        `its log conflicts with the logs of rolled-back members (${facts.evidence}); it holds ` +
-          `revision ${facts.revision}, and the other members have no leader`,
-        "the cluster is unavailable, and it may hold the only copy of acknowledged writes",
-        CHOOSE,
-      ),
+  "diverged-no-quorum": related(UNREPLICATED_WRITES, (facts: Rollback) =>
+    error(
+      `its log conflicts with the logs of rolled-back members (${facts.evidence}); it holds ` +
+        `revision ${facts.revision}, and ${noLeaderText(facts)}`,
+      "the cluster may be unavailable, and it may hold the only copy of acknowledged writes",
+      CHOOSE,
+    ),
   ),
   /**
    * A member has lost its data, and is rejoining the cluster automatically. See
@@ -269,16 +279,18 @@ export const MEMBER_STATES = {
     ),
   ),
   /**
-   * A member has lost its data and cannot rejoin, because the other members have no leader. See
-   * [Quorum loss](docs/operating/quorum-loss.md).
+   * A member has lost its data and cannot rejoin, because it reaches no leader that can replace it.
+   * See [Quorum loss](docs/operating/quorum-loss.md).
    */
-  "empty-no-quorum": related(STUCK, (_: Facts<{ incarnation: string | undefined }>) =>
-    error(
-      "it has lost its data and cannot rejoin, because the other members have no leader",
-      "the cluster is unavailable, and another member may hold the only copy of the data",
-      `start any stopped members; if they are lost too, ${DISASTER} that has data, which ` +
-        "discards the writes that no running member has",
-    ),
+  "empty-no-quorum": related(
+    STUCK,
+    (facts: Facts<Unreplaced & { incarnation: string | undefined }>) =>
+      error(
+        `it has lost its data and cannot rejoin, because ${noLeaderText(facts)}`,
+        "the cluster may be unavailable, and another member may hold the only copy of the data",
+        `start any stopped members; if they are lost too, ${DISASTER} that has data, which ` +
+          "discards the writes that no running member has",
+      ),
   ),
   /**
    * Two processes are running with the identity of the same member. See
@@ -349,7 +361,7 @@ export const MEMBER_STATES = {
     ({ what }: Facts<{ what: string }>) =>
       error(
         `its ${what} was deleted, moved or replaced while it ran, so it accepts no more writes`,
-        "its data exists only in this process, which may hold the last copy",
+        "this process may hold the last copy of the data",
         "if the other members have a leader, restart it unless it has exited, and it rejoins; " +
           "otherwise do not stop it before you have saved its data with `holdfast ctl snapshot " +
           "save FILE` against its endpoint, then restore that snapshot",

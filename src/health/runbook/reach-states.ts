@@ -239,8 +239,7 @@ export const REACH_STATES = {
     partition,
   ),
   /**
-   * A member was added to the cluster but has never started, or a pod of the Helm chart has not
-   * joined.
+   * A member was added to the cluster, or the Helm chart expects a pod, but it has never joined.
    */
   "never-started": related(
     ({ isPod }) => (isPod ? { kind: "absence" } : MEMBER_ABSENT),
@@ -269,7 +268,7 @@ export const REACH_STATES = {
       return (
         planned(facts) ??
         error(
-          "it was added but has never started",
+          "it was added but has never joined: it has not started, or cannot reach the others",
           facts.isLearner ? "this learner cannot be promoted" : REDUNDANCY,
           facts.isFrozen === true ? `${first}; ${FROZEN}` : first + otherwise,
         )

@@ -77,7 +77,7 @@ test("a wiped majority: both sides report the conflict, and the old data can be 
   assert.doesNotMatch(texts.join(), /delete |remove /);
   const { code, stdout } = await health(three.members);
   assert.equal(code, 5);
-  assert.doesNotMatch(stdout, /never started|does not respond/);
+  assert.doesNotMatch(stdout, /never joined|does not respond/);
   assert.deepEqual(readdirSync(three.member(0).dataDirectory).filter(isAside), []);
   await prove(new Operator(three.members), "incarnation-conflict", {
     says: /run `holdfast disaster`/,

@@ -90,12 +90,15 @@ export class SelfDiagnosis {
     if (reason === "diverged" || blockage === "uncovered") return diagnose("diverged", facts);
     if (blockage === undefined)
       return diagnose(reason === "empty" ? "empty" : "rolled-back", facts);
+    const errors = [...new Set(rollback.refusals)];
+    const seen = errors.length === 0 ? {} : { errors };
     if (machine.incarnation === undefined && store.currentRevision <= 1) {
       const [peer = 0n] = filter.others;
-      return diagnose("empty-no-quorum", { name, incarnation: filter.of(peer) });
+      return diagnose("empty-no-quorum", { name, incarnation: filter.of(peer), ...seen });
     }
-    if (reason === "overruled") return diagnose("diverged-no-quorum", facts);
-    return diagnose(reason === "forked" ? "rolled-back-forked" : "rolled-back-no-quorum", facts);
+    const stuck = { ...facts, ...seen };
+    if (reason === "overruled") return diagnose("diverged-no-quorum", stuck);
+    return diagnose(reason === "forked" ? "rolled-back-forked" : "rolled-back-no-quorum", stuck);
   }
 
   #badStore(): Finding | undefined {
