@@ -97,6 +97,13 @@ for (const hasAgents of [true, false]) {
     skip,
   }, async (t) => {
     const { onEach, untilHealthy, endClient } = await startCluster(t, hasAgents);
+    await onEach((host) =>
+      host.sh(`unit() {
+          printf '[Unit]\\n%s=holdfast.service\\nAfter=holdfast.service\\n[Service]\\nExecStart=sleep infinity' $2 \\
+            >/etc/systemd/system/$1.service
+        }
+        unit requires Requires; unit bound BindsTo; systemctl start requires bound`),
+    );
     for (let round = 0; round < ROUNDS; round += 1) {
       const name = PACKAGES[round % PACKAGES.length]!;
       const before = await onEach(pidOf);
@@ -107,6 +114,9 @@ for (const hasAgents of [true, false]) {
         );
       }
       await untilHealthy();
+      await onEach((host) =>
+        host.eventually("for unit in requires bound; do systemctl is-active $unit; done"),
+      );
       for (const [at, pid] of (await onEach(pidOf)).entries()) assert.notEqual(pid, before[at]);
     }
     await endClient();
@@ -142,7 +152,7 @@ test("Debian package: a host does not come back → the others keep their releas
   }
   assert.deepEqual(await onEach(pidOf), pids);
   assert.equal(await h2.sh("dpkg --verify holdfast; dpkg --audit"), "");
-  assert.match((await h1.attempt(`${AS_CLIENT}holdfast health`)).stdout, /h3.*down/);
+  assert.match((await h1.attempt(`${AS_CLIENT}holdfast health`)).stdout, /h3: it does not respond/);
   await endClient();
 
   await h2.sh("systemctl stop holdfast");

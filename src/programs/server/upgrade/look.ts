@@ -34,20 +34,24 @@ export async function lookAtMembers(link: Link, ownUrl: string): Promise<Sight> 
       const url = member.id === ownId ? ownUrl : member.peerUrls[0];
       return askMember(link, member, url ?? "", cluster.clusterId.toString(16));
     };
-    const answers = await Promise.all(cluster.members.map(ask));
-    return { kind: "members", ownId: ownId.toString(16), members: answers.map((read) => read()) };
+    // Replicas first: one that is silent must not make the voters' answers old.
+    const answers = await Promise.all(cluster.members.filter((one) => one.isReplica).map(ask));
+    const startMs = link.clock.monotonicMs();
+    answers.push(...(await Promise.all(cluster.members.filter((one) => !one.isReplica).map(ask))));
+    const members = answers.map((read) => read(startMs));
+    return { kind: "members", ownId: ownId.toString(16), members };
   } catch (error) {
     return { kind: "unreachable", error: `${ownUrl}: ${codeOf(error) ?? errorText(error)}` };
   }
 }
 
-/** The result gives the member's clock as of the time when it is called. */
+/** The result gives the range of the member's clock, from `startMs` until it is called. */
 async function askMember(
   link: Link,
   { id, name, isLearner, isReplica = false }: PeerMember,
   url: string,
   clusterId: string,
-): Promise<() => SeenMember> {
+): Promise<(startMs: number) => SeenMember> {
   const { clock } = link;
   const askedMs = clock.monotonicMs();
   let [wallMs, answer]: [number, Pick<SeenMember, "state" | "error">] = [clock.wallMs(), {}];
@@ -63,9 +67,9 @@ async function askMember(
     answer = { error: `${url}: ${codeOf(error) ?? errorText(error)}` };
   }
   const answeredMs = clock.monotonicMs();
-  return () => {
+  return (startMs) => {
     const nowMs = clock.monotonicMs();
-    const clockMs = { min: wallMs + nowMs - answeredMs, max: wallMs + nowMs - askedMs };
+    const clockMs = { min: wallMs + startMs - answeredMs, max: wallMs + nowMs - askedMs };
     const hex = id.toString(16);
     return { id: hex, name: name || hex, isLearner, isReplica, clockMs, ...answer };
   };

@@ -1,8 +1,8 @@
 /**
  * `node main.ts PID`, as root: waits until the server with that process ID may be stopped for an
- * upgrade, and exits with 0, or with 1 if it may not. The Debian package runs it before it unpacks.
+ * upgrade, and exits with 0, or with 1 if it may not or has ended. The Debian package runs it.
  */
-import { readFileSync, readlinkSync, writeSync } from "node:fs";
+import { existsSync, readFileSync, readlinkSync, writeSync } from "node:fs";
 import { errorText } from "#base";
 import { holdingTimers, systemClock as clock } from "#host";
 import { SILENT_LOGGER, sleep } from "#io";
@@ -41,7 +41,8 @@ async function configOf(pid: string): Promise<ServerConfig> {
   return resolveConfig(isAgent ? await withAgentDefaults(settings) : settings).config;
 }
 
-async function awaitTurn(pid: string): Promise<Turn> {
+/** Undefined if the process has ended. */
+async function awaitTurn(pid: string): Promise<Turn | undefined> {
   const config = await configOf(pid);
   // With unusable files the member could not start again, so an error here refuses the upgrade.
   const secret = await openClusterSecret(config, SILENT_LOGGER);
@@ -51,18 +52,21 @@ async function awaitTurn(pid: string): Promise<Turn> {
   const link = { http: openPeerClient(config, pair, transition), clock };
   const turns = new Turns(config.flags["dead-after"]);
   const startMs = clock.monotonicMs();
-  for (let said = ""; ; await sleep(holdingTimers, POLL_MS)) {
+  for (let said = ""; existsSync(`/proc/${pid}`); await sleep(holdingTimers, POLL_MS)) {
     const sight = await lookAtMembers(link, config.advertisePeerUrls[0] ?? "");
     const turn = turns.next(sight, clock.monotonicMs() - startMs);
     if (turn.verdict !== "wait") return turn;
     if (turn.why !== said) say(`waiting to stop the service: ${turn.why}`);
     said = turn.why;
   }
+  return undefined;
 }
 
 void awaitTurn(process.argv[2] ?? "")
   .catch((error: unknown): Turn => ({ verdict: "refuse", why: errorText(error) }))
-  .then(({ verdict, why }) => {
+  .then((turn) => {
+    if (turn === undefined) process.exit(1);
+    const { verdict, why } = turn;
     say(
       verdict === "go"
         ? `stopping the service for the upgrade: ${why}`

@@ -75,6 +75,11 @@ for (const [name, changes, outcome] of [
     ["refuse", "c is catching up", 300],
   ],
   [
+    "its own member gives no report",
+    { b: { error: "E", state: undefined } },
+    ["refuse", "this host's member does not answer: E", 300],
+  ],
+  [
     "no quorum",
     { b: { state: { status: {} } }, a: { error: "E" }, c: { error: "E" } },
     ["go", "this host's member has no leader", 15],

@@ -16,6 +16,7 @@ const LEADERLESS_MS = 15_000;
 const LAG_ENTRIES_MAX = 1_000;
 /** A member may be away for this many times --dead-after, while its host unpacks and replays. */
 const TIMEOUT_FACTOR = 5;
+const TIMEOUT_MS_MAX = 15 * 60_000;
 
 export interface SeenMember {
   readonly id: string;
@@ -26,7 +27,7 @@ export interface SeenMember {
   readonly error?: string;
   /** Missing if it did not answer, or has no health report, as with etcd. */
   readonly state?: MemberState | undefined;
-  /** The range in which its clock is now. */
+  /** Its clock when the first voter was asked, at least, and now, at most. */
   readonly clockMs: { readonly min: number; readonly max: number };
 }
 
@@ -60,7 +61,7 @@ export class Turns {
     };
     if (sight.kind === "no member") return { verdict: "go", why: "no member runs on this host" };
     const count = sight.kind === "members" ? sight.members.length : 1;
-    const timeoutMs = TIMEOUT_FACTOR * this.#deadAfterMs;
+    const timeoutMs = Math.min(TIMEOUT_FACTOR * this.#deadAfterMs, TIMEOUT_MS_MAX);
     const wait = (why: string, lastedMs = 0): Turn => {
       const isOver = lastedMs >= timeoutMs || nowMs >= count * (timeoutMs + count * SLOT_MS);
       return { verdict: isOver ? "refuse" : "wait", why };
@@ -71,6 +72,9 @@ export class Turns {
     if (count === 1) return { verdict: "go", why: "this is the only member" };
     const members = sight.members.toSorted((a, b) => (a.id < b.id ? -1 : 1));
     const own = members.find(({ id }) => id === sight.ownId);
+    if (own?.error !== undefined) {
+      return wait(`this host's member does not answer: ${own.error}`, lasted("own"));
+    }
     const leader = own?.state?.status?.leader;
     if (leader === undefined) {
       const why = "this host's member has no leader";
@@ -82,7 +86,7 @@ export class Turns {
       if (problem === undefined) return [];
       const lastedMs = lasted(member.id);
       // A replica does not vote. It is awaited only so that its site keeps an endpoint.
-      if (member.isReplica && lastedMs >= this.#deadAfterMs) return [];
+      if (member.isReplica && lastedMs >= timeoutMs / TIMEOUT_FACTOR) return [];
       return { text: `${member.name} ${problem}`, lastedMs };
     });
     if (problems.length > 0) {
