@@ -8,7 +8,7 @@
  */
 import type { Hosts } from "./facts.ts";
 import { areInStep } from "./forks.ts";
-import { isAt } from "./hosts.ts";
+import { isAt, isSameCluster } from "./hosts.ts";
 import type { Fenced } from "./split.ts";
 import type { DataStep } from "./step.ts";
 
@@ -59,7 +59,8 @@ export class Fence {
 
   #reason(step: DataStep, [self, ...others]: Hosts, nowMs: number): string | undefined {
     const decision = self.lineage?.spans.findLast(({ writes }) => writes === 0)?.name;
-    if (step.kind === "fence") {
+    // A follower that only copies its leader's fence must not forget a reason of its own.
+    if (step.kind === "fence" && (step.writer !== undefined || !this.#last?.isSuperseded)) {
       this.#last = { ...step, atMs: nowMs, decision };
       return step.reason;
     }
@@ -70,9 +71,21 @@ export class Fence {
     const isOver =
       decision !== last.decision ||
       (last.writer === undefined && self.member?.leader !== undefined) ||
-      (writer !== undefined && (hasGivenWay || areInStep(self, writer))) ||
-      nowMs - last.atMs >= this.#holdMs;
-    if (isOver) this.#last = undefined;
-    return this.#last?.reason;
+      (writer !== undefined && (hasGivenWay || areInStep(self, writer)));
+    if (!isOver && nowMs - last.atMs < this.#holdMs) return last.reason;
+    // Silence does not undo a restore. If this side served its stale data meanwhile, it would be
+    // the incumbent, and the restored cluster would stay fenced after a short outage.
+    const held = (writer?.hasData === true && writer.cluster) || last.writer?.cluster;
+    const isUndone = !isSameCluster(held, last.writer?.cluster);
+    const isReleased = others.some((host) => host.member?.isIncumbent && areInStep(self, host));
+    if (!isOver && last.isSuperseded === true && !isUndone && !isReleased) {
+      return (
+        `the cluster of ${last.writer?.name} was restored or recovered from this one and has ` +
+        "accepted writes, but no leader of it responds now; start it, or, if it is gone for good, " +
+        "restart all members of this side"
+      );
+    }
+    this.#last = undefined;
+    return step.kind === "fence" ? step.reason : undefined;
   }
 }

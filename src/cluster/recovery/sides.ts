@@ -90,6 +90,11 @@ function claimOf(host: HostFacts, other: HostFacts): number {
   return isWithout(other.lineage, lineage) ? Claim.OWN_WRITES : Claim.NO_OWN_WRITES;
 }
 
+/** Whether `host` was restored or recovered from `other`, and has accepted writes since. */
+export function supersedes(host: HostFacts, other: HostFacts): boolean {
+  return claimOf(host, other) === Claim.USED && originOf(other, host) === undefined;
+}
+
 /** How the timeline of `host` left that of `other`. Undefined if no operator began it. */
 export function originOf(host: HostFacts, other: HostFacts): "recovered" | "restored" | undefined {
   if (hasRemoved(host, other)) return "recovered";

@@ -27,6 +27,7 @@ import {
   type Rule,
   type Side,
   sideOf,
+  supersedes,
 } from "./sides.ts";
 
 export interface Fenced {
@@ -37,6 +38,8 @@ export interface Fenced {
    * from its leader.
    */
   readonly writer: HostFacts | undefined;
+  /** Whether the writer's side has taken this one's place, so that this one's data is stale. */
+  readonly isSuperseded?: boolean;
 }
 
 /** Returns the verdict that fences the running member of `self`, or undefined if it may serve. */
@@ -49,7 +52,8 @@ export function fenceOf(self: HostFacts, others: readonly HostFacts[]): Fenced |
     const { wins, rule } = compareSides(ours, theirs);
     // A follower may lag, so it leaves a comparison of writes to its leader.
     if (wins || (!leads(ours.head) && (rule === "writes" || rule === "ids"))) continue;
-    return { kind: "fence", reason: reasonOf(ours, theirs, rule), writer: theirs.head };
+    const [writer, reason] = [theirs.head, reasonOf(ours, theirs, rule)];
+    return { kind: "fence", reason, writer, isSuperseded: supersedes(writer, ours.head) };
   }
   if (!ours.hosts.some((host) => host !== self && isLeader(host) && host.member?.isFenced))
     return undefined;
@@ -146,8 +150,5 @@ function reasonOf(ours: Side, theirs: Side, rule: Rule): string {
     return `it was restored from a backup, but the old cluster still runs on ${names}`;
   if (origin === "recovered" && originOf(theirs.head, ours.head) === undefined)
     return `it was recovered as a new cluster, but the old cluster still runs on ${names}`;
-  // A side on 0.7.0 counts as serving, but does not report since when.
-  const wasFirst = rule === "serving" && theirs.hosts.some(({ member }) => member?.isIncumbent);
-  const since = wasFirst ? ", which it did before this side started" : "";
-  return `the cluster has split, and the side of ${names} serves the clients${since}`;
+  return `the cluster has split, and the side of ${names} serves the clients`;
 }

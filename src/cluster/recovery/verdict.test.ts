@@ -89,11 +89,11 @@ test("verdictOn: the other side runs 0.7.0 → its own verdict stands, so that o
   assert.equal(verdictOn([asFenced(UNUSED), asFenced(asOld(A))]).kind, "run");
 });
 
-test("verdictOn: a fence says that the other side served first → only if that side reports it", () => {
-  const reason = (other: HostFacts): string =>
-    JSON.stringify(verdictOn([alone("c", { isRestored: false }), other]));
-  assert.match(reason(serving(A)), /before this side started/);
-  assert.match(reason(asOld(A)), /the side of a serves the clients"/);
+test("verdictOn: a fence → does not claim which side served first, which no host knows", () => {
+  for (const other of [serving(A), asOld(A)]) {
+    const verdict = verdictOn([alone("c", { isRestored: false }), other]);
+    assert.match(JSON.stringify(verdict), /the side of a serves the clients"/);
+  }
 });
 
 test("verdictOn: the recovery that replaced a host is undone → it serves again once all members show that", () => {
@@ -182,6 +182,19 @@ test("Fence: the other side falls silent → holds for five election timeouts, o
   const record = { predecessors: [CLUSTER], chosenOver: [CLUSTER] };
   const chosen = { ...c, member: { ...c.member!, record }, lineage: chosenOver(c.lineage, LATE) };
   assert.deepEqual([holds(600, c, A, B), holds(601, chosen, A, B)], [true, false]);
+});
+
+test("Fence: a restored cluster with writes falls silent → the old side waits, until that is undone", () => {
+  const reasonAfter = (...others: HostFacts[]): string | undefined => {
+    const fence = new Fence(100);
+    const update = (nowMs: number, ...hosts: Hosts) => fence.update(verdictOn(hosts), hosts, nowMs);
+    assert.ok(update(0, A, B, serving(USED)));
+    return update(60_000, A, ...others);
+  };
+  assert.match(reasonAfter(B)!, /no leader of it responds now/);
+  assert.match(reasonAfter(B, stopped(USED))!, /no leader of it responds now/);
+  assert.equal(reasonAfter(B, voter("c", EARLY)), undefined, "the old data is back");
+  assert.equal(reasonAfter(serving(B)), undefined, "the operator has restarted this side");
 });
 
 test("Fence: a member is the incumbent after three election timeouts, and through an election", () => {

@@ -107,6 +107,7 @@ export class MistakenCluster implements World {
     cluster.note(`fault: ${this.#kind}: ${this.#mistake}`);
     const split = await this.#err();
     await this.#watch(split);
+    if (this.#mistake === "old hosts forgotten after a restore") await this.#interrupt(split);
     await this.#readHealth(split);
 
     const [first] = this.hosts;
@@ -243,6 +244,19 @@ export class MistakenCluster implements World {
     const times = [metMs, ...since(serving, metMs).map(({ atMs }) => atMs), cluster.nowMs];
     const pauseMs = Math.max(...times.slice(1).map((atMs, at) => atMs - times[at]));
     assert.ok(pauseMs <= PAUSE_MS_MAX, `the side that serves stops for ${pauseMs} ms`);
+  }
+
+  /** The restored cluster is down for a while. The old hosts must not take its place. */
+  async #interrupt({ serving, waiting }: Split): Promise<void> {
+    const { cluster } = this;
+    const downMs = cluster.nowMs;
+    for (const host of serving) host.crash();
+    await cluster.run(2 * NOTICE_MS);
+    for (const host of serving) host.start();
+    await cluster.run(NOTICE_MS);
+    const writers = this.#acknowledged.filter(({ atMs }) => atMs > downMs).map(({ host }) => host);
+    assert.ok(!writers.some((host) => waiting.includes(host)), "the old hosts accept writes");
+    assert.ok(writers.length > 0, "the restored cluster does not serve again");
   }
 
   /** The split must be one finding, which says who serves and names the command. */

@@ -204,6 +204,18 @@ export const TIMELINES: readonly Mutant[] = [
     trial: { kind: "test", file: "test/simulated/fleet/sim.test.ts", name: "operator's mistakes" },
   },
   {
+    name: "split-old-hosts-outlast-an-outage",
+    story: "Forgotten hosts serve while the restored cluster is down, and then keep it fenced.",
+    patches: [
+      {
+        file: "src/cluster/recovery/split.ts",
+        search: "supersedes(writer, ours.head)",
+        replace: "false",
+      },
+    ],
+    trial: { kind: "test", file: "test/simulated/fleet/sim.test.ts", name: "operator's mistakes" },
+  },
+  {
     name: "split-restored-agent-ignores-callers",
     story: "A restored agent whose --join did not resolve served beside its old cluster.",
     patches: [
