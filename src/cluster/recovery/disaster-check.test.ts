@@ -23,6 +23,11 @@ test("checkDisaster: a fork → either side may be kept, and is shown the other'
   assert.match(checkDisaster([LEADER, voter("c", EARLY)], 0).refusal ?? "", /has a leader/);
 });
 
+test("checkDisaster: on a host that follows no leader of a fenced side → names that leader", () => {
+  const fenced = voter("a", FORKED, { leader: "a", isFenced: true });
+  assert.match(checkDisaster([voter("c", EARLY), fenced], 0).refusal!, /fenced; .* command on a$/);
+});
+
 test("checkDisaster: the other side has a leader but no write of its own → recovers", () => {
   const idle = voter("b", EARLY, { leader: "b", applied: 20, members: rows("abd") });
   assert.equal(checkDisaster([LEADER, idle], 0).plan?.kind, "recover");

@@ -218,7 +218,10 @@ function refusalOf(hosts: Hosts): string | undefined {
   const [self] = hosts;
   const own = self.member;
   const peers = peersOf(hosts);
-  if (peers.some(isLeader)) return HAS_LEADER;
+  const leader = peers.find(isLeader);
+  if (leader?.member?.isFenced === true)
+    return `this host's side of a split is fenced; to keep it, run this command on ${leader.name}`;
+  if (leader !== undefined) return HAS_LEADER;
   const recovered = hosts.filter((host) => {
     const found = coverage(host.lineage, writesToPreserve(self));
     // If this host was replaced by a cluster that has no leader, and their data cannot be compared,
