@@ -45,8 +45,8 @@ export async function pollCluster(
 }
 
 /**
- * After a cluster has split, the polled members may be on the side that is fenced (refuses
- * clients). If so, returns a cluster report from the side that serves clients, if any was fetched.
+ * After a cluster has split, the polled members may be on the side that is fenced, or has no
+ * leader. If so, returns a cluster report from the side that serves clients, if any was fetched.
  */
 function servingSide({ polls, others }: Answers): ClusterReportPage | undefined {
   const isFenced = ({ collector, members }: ClusterReportPage): boolean =>
@@ -54,7 +54,12 @@ function servingSide({ polls, others }: Answers): ClusterReportPage | undefined 
       ({ id, report }) =>
         id === collector && report?.faults.some(({ state }) => state === "fenced"),
     );
-  if (!polls.some(({ clusterReport }) => clusterReport && isFenced(clusterReport)))
+  const isIdleSide = (page: ClusterReportPage): boolean =>
+    !hasLeader(page) &&
+    page.members.some(({ report }) =>
+      report?.findings.some(({ state }) => state === "history-fork"),
+    );
+  if (!polls.some(({ clusterReport: page }) => page && (isFenced(page) || isIdleSide(page))))
     return undefined;
   return [...others.map((one) => one.clusterReport), ...polls.map((one) => one.foreignReport)].find(
     (clusterReport) => clusterReport && hasLeader(clusterReport) && !isFenced(clusterReport),

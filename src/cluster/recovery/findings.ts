@@ -4,7 +4,7 @@ import { diagnose, type Finding } from "#runbook";
 import type { HostFacts, Hosts } from "./facts.ts";
 import { areRelated, hasOwnWrites, writesToPreserve } from "./forks.ts";
 import { isLeader, isSameCluster, leaderAmong, withReplacedStopped } from "./hosts.ts";
-import { hasLeader, originOf } from "./sides.ts";
+import { hasLeader, originOf, sideOf } from "./sides.ts";
 
 /**
  * Whether the leader (the first argument) may only appear to lack writes of `host`, because the
@@ -53,6 +53,9 @@ export function forkFindings(hosts: Hosts): Finding[] {
   if (own === undefined || rival === undefined || theirs.length < apart.length) return [];
   const sides = forkSides(own, theirs);
   const serves = (host: HostFacts): boolean => hasLeader(host) && host.member?.isFenced !== true;
+  const namesWith = (side: readonly HostFacts[]): string[] => [
+    ...new Set(side.flatMap((host) => sideOf(host, others).hosts.map(({ name }) => name))),
+  ];
   const isRestoredApart =
     isSameCluster(self.cluster, rival.cluster) &&
     [self, rival].every(({ member }) => member?.isJustRestored === true);
@@ -62,11 +65,17 @@ export function forkFindings(hosts: Hosts): Finding[] {
       name: "",
       ours: {
         ...sides.ours,
+        hosts: namesWith([self]),
         origin: originOf(self, rival),
         serves: serves(self),
         hasOtherSnapshot,
       },
-      theirs: { ...sides.theirs, origin: originOf(rival, self), serves: apart.some(serves) },
+      theirs: {
+        ...sides.theirs,
+        hosts: namesWith(apart),
+        origin: originOf(rival, self),
+        serves: apart.some(serves),
+      },
     }),
   ];
 }

@@ -222,6 +222,11 @@ test("nextSeatStep: a replaced host → gets a learner only once its writes are 
   assert.deepEqual(step, { kind: "add", peerUrls: urlsOf("a") });
 });
 
+test("forkFindings: a host without a leader → names all hosts of the side that serves", () => {
+  const [finding] = forkFindings([voter("c", FORKED), A, B]);
+  assert.match(finding!.problem, /served only by a, b$/);
+});
+
 test("forkFindings: nobody leads → reports a fork, but no host that is only ahead", () => {
   const counts = [FORKED, EARLY].map(
     (own) => forkFindings([voter("a", own), voter("b", LATE)]).length,
