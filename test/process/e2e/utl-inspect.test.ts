@@ -120,10 +120,12 @@ test("utl dump --table: a snapshot, a backup and a data directory → the same r
     ctl put last 1`,
   );
   const refusal = await expect(1, "holdfast utl dump data --table all");
-  const tables = (await expect(0, refusal.trimEnd().split("\n").at(-1)!)).replace(
-    /^[^]*?\/lock/,
-    "",
-  );
+  const tables = (
+    await expect(
+      0,
+      `ETCDCTL_ENDPOINTS=${server.url},${server.url}/other\n${refusal.trimEnd().split("\n").at(-1)}`,
+    )
+  ).replace(/^[^]*?\/lock/, "");
   for (const row of [
     /^[\da-f]{16} {2}ttl=600 keys=\["\/lock\/a"\]\n(.*\n)?2 leases at revision 3/m,
     /^alice {2}roles=\[app\] has_password=true$/m,

@@ -22,6 +22,8 @@ import { InspectOutput, uncommittedNote } from "./output.ts";
 import { type Table, TABLES } from "./tables.ts";
 import { describeEntry, readEntries } from "./wal-entries.ts";
 
+/** `snapshot save` takes only one endpoint. */
+const ONE_ENDPOINT = "ETCDCTL_ENDPOINTS=$(echo $ETCDCTL_ENDPOINTS | cut -d, -f1)";
 const TABLE_NAMES = [...Object.keys(TABLES), "all"];
 
 export const dump: UtlCommand = {
@@ -92,7 +94,7 @@ function withSnapshotAdvice(error: DirectoryInUse, flags: Flags): CliError {
   const line = shellLine("holdfast", "utl", "dump", "dump.db", ...given);
   return new CliError(
     `${error.message}\nTo inspect a running member, dump a snapshot of it:\n  ` +
-      `holdfast ctl snapshot save dump.db && ${line}`,
+      `${ONE_ENDPOINT} holdfast ctl snapshot save dump.db && ${line}`,
   );
 }
 
