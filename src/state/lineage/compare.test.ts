@@ -82,6 +82,11 @@ test("isMissingWrites: revisions count only where the lineages cannot be compare
   assert.equal(isMissingWrites(holder, { lineage: undefined, revision: 11 }), true);
 });
 
+test("forkSides: an operator has agreed to lose some writes of a side that runs → all are counted", () => {
+  const own = { name: "h1", lineage: chosenOver(of("a:5 b:9"), of("a:7")) };
+  assert.equal(forkSides(own, [{ name: "h2", lineage: of("a:8") }]).theirs.writes, 3);
+});
+
 test("forkSides: the other side is described by its furthest host", () => {
   const others = [
     { name: "h2", lineage: of("a:6") },

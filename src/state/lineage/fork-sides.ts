@@ -16,17 +16,20 @@ export function forkSides(
   own: Holder,
   others: readonly Holder[],
 ): { ours: ForkSide; theirs: ForkSide } {
+  // Writes that an operator has agreed to discard count too, as long as their side still runs.
+  const lacking = (holder: Lineage, other: Lineage): number =>
+    countLacking({ ...holder, waived: [] }, other);
   const lineages = others.map(({ lineage }) => lineage);
   return {
     ours: {
       hosts: [own.name],
       revision: own.lineage.revision,
-      writes: Math.min(...lineages.map((other) => countLacking(other, own.lineage))),
+      writes: Math.min(...lineages.map((other) => lacking(other, own.lineage))),
     },
     theirs: {
       hosts: others.map(({ name }) => name),
       revision: Math.max(...lineages.map(({ revision }) => revision)),
-      writes: Math.max(...lineages.map((other) => countLacking(own.lineage, other))),
+      writes: Math.max(...lineages.map((other) => lacking(own.lineage, other))),
     },
   };
 }
