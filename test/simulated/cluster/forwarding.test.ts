@@ -215,6 +215,11 @@ test("forwarding: 200 watches of one key → they wait for their member, and ano
   await cluster.run(2_000);
   for (const id of [0, 199]) assert.deepEqual(revisionsOf(crowd, id), written);
   assert.deepEqual([revisionsOf(single), crowd.hosts.length], [written, 1]);
+  const again = hangDisk(follower);
+  await cluster.settled(cluster.putOn(leader, "k", "2"));
+  await cluster.run(3_000);
+  assert.deepEqual(revisionsOf(crowd, 0), written, "a relapse does not fetch them again");
+  again();
 });
 
 test("forwarding: 20 streams repeat one large event → all get the later ones while the fault lasts", async (t) => {
@@ -226,7 +231,7 @@ test("forwarding: 20 streams repeat one large event → all get the later ones w
   const written = [await cluster.settled(cluster.putOn(leader, "k", "x".repeat(50_000)))];
   await cluster.run(500);
   written.push(await cluster.settled(cluster.putOn(leader, "k", "1")));
-  await cluster.run(8_000);
+  await cluster.run(16_000);
   for (const stream of streams) assert.deepEqual(revisionsOf(stream), written);
 });
 

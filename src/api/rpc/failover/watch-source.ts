@@ -27,6 +27,13 @@ const SLOW_AGE_MAX = 1;
  * notice the stall, because the client's other calls are forwarded and succeed.
  */
 const SILENT_AGE_MAX = 30;
+/**
+ * A stream that was too costly is forwarded again only in a stall of this many election timeouts.
+ * A shorter one ends sooner, and with fewer slow calls, if the link is left to Raft.
+ */
+const RESUME_AGE_MIN = 10;
+/** A member that has only just recovered may be slow again, and the stream must not add to that. */
+const COSTLY_MS = 60_000;
 
 export interface MovingSink extends ForwardedSink, Omit<WatchSink, "canceled"> {
   canceled(...response: [...Parameters<WatchSink["canceled"]>, reason?: string]): boolean;
@@ -45,8 +52,8 @@ export class WatchSource implements MovableStream {
   #link: PeerLink | undefined;
   /** After a peer has ended the stream, the stream is not forwarded again before this time. */
   #retryMs = 0;
-  /** Set if its events were too many repeats for the link. It then waits at this member. */
-  #isTooCostly = false;
+  /** When its events were too many repeats for the link. It then waits at this member. */
+  #tooCostlyMs: number | undefined;
 
   constructor(context: RpcContext, call: ServerStream, sink: MovingSink) {
     this.#context = context;
@@ -66,11 +73,15 @@ export class WatchSource implements MovableStream {
   check(): number {
     const { member, failover, clock } = this.#context;
     const { repeats } = failover.forwarder;
-    if (member.serving.state === "serving") {
-      this.#isTooCostly = false;
-      repeats.forgetStreams();
-    } else if (this.#isTooCostly && this.isLocal) {
-      this.#isTooCostly = !repeats.resumes(this, clock.monotonicMs());
+    const { state, age } = member.serving;
+    const nowMs = clock.monotonicMs();
+    if (state === "serving") repeats.forgetStreams();
+    if (this.#tooCostlyMs !== undefined && this.isLocal) {
+      const isForgiven =
+        state === "serving"
+          ? nowMs - this.#tooCostlyMs >= COSTLY_MS
+          : isStall(state) && age >= RESUME_AGE_MIN && repeats.resumes(this, nowMs);
+      if (isForgiven) this.#tooCostlyMs = undefined;
     }
     const moves = this.follow(false);
     if (this.isLocal) this.#redirect();
@@ -104,7 +115,7 @@ export class WatchSource implements MovableStream {
   #choose(hasRequest: boolean): PeerLink | undefined {
     const { failover, member, clock } = this.#context;
     // A quarantined member cannot keep a stream waiting.
-    const waits = this.#isTooCostly && !member.isQuarantined;
+    const waits = this.#tooCostlyMs !== undefined && !member.isQuarantined;
     const link = waits ? undefined : failover.linkFor(this.#call);
     if (link === this.#link || this.#sink.isInFragments) return this.#link;
     const { state, age } = member.serving;
@@ -130,7 +141,8 @@ export class WatchSource implements MovableStream {
     const { failover, clock } = this.#context;
     const { seen, repeats } = failover.forwarder;
     seen.add(this.#call, header.revision);
-    if (!repeats.admits(events, clock.monotonicMs())) this.#isTooCostly = true;
+    const nowMs = clock.monotonicMs();
+    if (!repeats.admits(events, nowMs)) this.#tooCostlyMs = nowMs;
   };
 
   #move(link: PeerLink | undefined): number {
