@@ -100,7 +100,7 @@ const CHOOSE =
 const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 
 /** What a member knows after its request to be replaced has failed. */
-interface Unreplaced {
+export interface Unreplaced {
   /** The errors of that request, if any peer gave one. */
   readonly errors?: readonly string[];
 }
