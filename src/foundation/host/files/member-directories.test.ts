@@ -52,7 +52,7 @@ test("member directories: a killed process left the WAL directory → its parent
   assert.ok(syncs.mock.calls.some((call) => call.arguments[0] === `${root}/volume`));
   const failWith = (code: string) =>
     syncs.mock.mockImplementation(() => Promise.reject(Object.assign(new Error(code), { code })));
-  failWith("EACCES");
+  failWith("EROFS");
   await makeMemberDirectories(directories);
   failWith("EIO");
   await assert.rejects(makeMemberDirectories(directories), /cannot create data directory/);

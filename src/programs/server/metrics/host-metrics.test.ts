@@ -30,7 +30,10 @@ import { tracingMetrics } from "../features/diagnostics.ts";
 import { v2Metrics } from "../features/v2.ts";
 
 const stats = new ServerStats(
-  new Map([["/etcdserverpb.KV/Put", new MethodStats("/etcdserverpb.KV/Put", "unary")]]),
+  new Map([
+    ["/etcdserverpb.KV/Put", new MethodStats("/etcdserverpb.KV/Put", "unary")],
+    ["/etcdserverpb.Watch/Watch", new MethodStats("/etcdserverpb.Watch/Watch", "bidi_stream")],
+  ]),
 );
 
 /** A member that has a value for every metric. */
