@@ -81,8 +81,8 @@ export class Fence {
     if (!isOver && last.isSuperseded === true && !isUndone && !isReleased) {
       return (
         `the cluster of ${last.writer?.name} was restored or recovered from this one and has ` +
-        "accepted writes, but no leader of it responds now; start it, or, if it is gone for good, " +
-        "restart all members of this side"
+        "accepted writes, but no leader of it responds now; start it, or, if it is gone for " +
+        "good, restart all members of this side"
       );
     }
     this.#last = undefined;
