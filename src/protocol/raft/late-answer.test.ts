@@ -1,13 +1,11 @@
-/**
- * Regression: a delayed message from term 1 arrived after its receiver had voted for the same
- * leader in term 2. The response (term 2, index 0) reached the leader while it was still probing
- * that follower, and was misread as "my log is empty".
- */
+/** Responses that reach the leader late. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { emptyRaftMessage, MessageType } from "#wire";
 import { newLeader } from "../../../test/support/fixtures/raft-small-cluster.ts";
 
+// The response (term 2, index 0) reaches the leader while it is still probing that follower, and
+// must not be read as "my log is empty".
 test("Raft: the response to a delayed message from an earlier term does not trigger a snapshot", () => {
   const cluster = newLeader({ checkQuorum: true, preVote: true });
   for (const data of ["a", "b", "c", "d"]) cluster.propose(1n, data);
@@ -54,4 +52,25 @@ test("Raft: a pre-vote that was granted for an earlier term → does not start a
   assert.deepEqual([node.raft.role, node.raft.term], ["preCandidate", 1]);
   node.step({ ...grant, term: 2 });
   assert.deepEqual([node.raft.role, node.raft.term], ["candidate", 2]);
+});
+
+test("Raft: a probe whose answer is late is repeated without the backlog, which follows once", () => {
+  const cluster = newLeader({});
+  cluster.holds = ({ to, type }) => to === 2n && type === MessageType.APP;
+  for (let count = 0; count < 20; count += 1) cluster.propose(1n, "x".repeat(10_000));
+  cluster.settle();
+  cluster.held.length = 0;
+  cluster.node(1n).reportUnreachable(2n);
+  for (let count = 0; count < 5; count += 1) {
+    cluster.tick(1n, 1);
+    cluster.settle();
+  }
+  assert.deepEqual(
+    cluster.held.map(({ entries }) => entries.length),
+    [1, 1, 1, 1, 1],
+  );
+  cluster.holds = () => false;
+  cluster.node(2n).step(cluster.held[0]);
+  cluster.settle();
+  assert.equal(cluster.node(2n).raft.log.lastIndex(), cluster.node(1n).raft.log.lastIndex());
 });

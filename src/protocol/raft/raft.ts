@@ -49,6 +49,12 @@ import {
 } from "./types.ts";
 
 /**
+ * A probe is sent again at each heartbeat response until it is answered. Copies of a whole backlog
+ * would fill a slow link, so a probe carries at most this much, or one entry.
+ */
+const PROBE_BYTES_MAX = 4_096;
+
+/**
  * Marks a vote request as part of a leadership transfer. Voters consider such a request even if
  * they have recently heard from their leader.
  */
@@ -794,9 +800,10 @@ export class Raft {
     // If too many appends are unacknowledged, send an append without entries. Its response shows
     // whether the earlier appends were lost.
     const isFull = progress.state === "replicate" && progress.inflights.isFull;
-    const entries: LogEntries = isFull
-      ? []
-      : this.log.entriesFrom(progress.next, this.#options.appendBytesMax);
+    const { appendBytesMax } = this.#options;
+    const bytesMax =
+      progress.state === "probe" ? Math.min(appendBytesMax, PROBE_BYTES_MAX) : appendBytesMax;
+    const entries: LogEntries = isFull ? [] : this.log.entriesFrom(progress.next, bytesMax);
     if (entries === "pending") return false;
     if (entries === "compacted") return this.#trySendSnapshot(to, progress);
     if (entries.length === 0 && !sendIfEmpty) return false;
