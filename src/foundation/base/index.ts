@@ -42,7 +42,7 @@ export * from "./limits.ts";
 export { Counter, exponentialBounds, Histogram } from "./metrics.ts";
 export { NumberList } from "./number-list.ts";
 export { parseSize } from "./parse-size.ts";
-export { isTlsUrl, mistypedPath, parentOf, peerAddressOf } from "./path.ts";
+export { isTlsUrl, mistypedPath, parentOf, peerAddressOf, unexpandedPath } from "./path.ts";
 export { Prng } from "./prng.ts";
 export { type Sliced, SlicedTask, type Wait, waitFor, WorkBudget } from "./slices.ts";
 export { readUint32, writeUint32 } from "./uint32.ts";

@@ -16,6 +16,17 @@ export function mistypedPath(text: string): string | undefined {
   return problem && `${problem} (to use a local path of that name, begin it with ./)`;
 }
 
+/** Returns a warning if the flag's `path` was meant to be expanded by a shell. */
+export function unexpandedPath(
+  flag: string,
+  path: string,
+  resolve: (path: string) => string,
+): string | undefined {
+  if (!/^[~$]/.test(path)) return undefined;
+  const problem = `--${flag} begins with "${path[0]}", which only a shell expands`;
+  return `${problem}; the path in use is ${resolve(path)}`;
+}
+
 function problemOf(text: string): string | undefined {
   if (/^\.{0,2}\//.test(text)) return undefined;
   if (text.startsWith("--")) return "its value is missing, and the next flag was taken for it";

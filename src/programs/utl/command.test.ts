@@ -363,3 +363,16 @@ test("utl snapshot restore: keeps the compatibility version of a Holdfast snapsh
     assert.equal(await settleCompat(hostDisk, out, undefined), isHoldfast ? 6 : undefined);
   }
 });
+
+test("utl snapshot restore: a data directory that begins with ~ → a warning names the real path", async (t) => {
+  const before = process.cwd();
+  process.chdir(directoryOf(t));
+  try {
+    await snapshotAt("s.db");
+    const answer = await utl("snapshot", "restore", "s.db", "--data-dir=~/r", "--skip-hash-check");
+    assert.equal(answer.code, 0, answer.stderr);
+    assert.ok(answer.stderr.includes(`the path in use is ${process.cwd()}/~/r"`), answer.stderr);
+  } finally {
+    process.chdir(before);
+  }
+});

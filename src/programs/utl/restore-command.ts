@@ -1,5 +1,6 @@
 /** `snapshot restore`: creates the data directory of a member of a new cluster (UT-03, UT-04). */
-import { closing } from "#base";
+import { resolve } from "node:path";
+import { closing, unexpandedPath } from "#base";
 import { openLmdbBackend } from "#backend";
 import { loggedRestore, restoreBackups, withLocation } from "#backup";
 import {
@@ -105,6 +106,10 @@ export const restore: UtlCommand = {
       "snap-dir": paths.snapshots,
     };
     const log = lineWriter(io);
+    for (const name of ["data-dir", "wal-dir"]) {
+      const warning = unexpandedPath(name, flags.text(name), resolve);
+      if (warning !== undefined) lineWriter(io, "warn")(warning, {});
+    }
     log("restoring snapshot", fields);
     const restored = await withRestoreTarget(member, () =>
       backups === undefined

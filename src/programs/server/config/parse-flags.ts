@@ -1,6 +1,6 @@
 /** Parses the flags' string values into typed values, by the rules in the flag table. */
 import { normalize, resolve } from "node:path";
-import { mistypedPath } from "#base";
+import { mistypedPath, unexpandedPath } from "#base";
 import type { Settings } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
 import { FLAG_BY_NAME, type Flag, type FlagName, FLAGS, type Flags } from "./flag-table.ts";
@@ -77,12 +77,8 @@ function validate(flag: Flag, text: string, warnings: string[]): FlagValue {
 }
 
 function checkPath(name: string, path: string, warnings: string[]): string {
-  if (/^[~$]/.test(path)) {
-    warnings.push(
-      `--${name} begins with "${path[0]}", which only a shell expands; ` +
-        `the path in use is ${resolve(path)}`,
-    );
-  }
+  const warning = unexpandedPath(name, path, resolve);
+  if (warning !== undefined) warnings.push(warning);
   // Such a path must keep working if the working directory is removed.
   return `${normalize(path)}/`.startsWith("../") ? resolve(path) : path;
 }
