@@ -232,7 +232,7 @@ test("utl dump, diff: unusable arguments or data → an error that says what to 
     ["missing snap.db", /missing/],
     ["text snap.db", /text/],
     ["short.db snap.db", /short\.db/],
-    [". snap.db", /holds no member's data; give a data directory/],
+    [". snap.db", /holds no member's data; give a data directory.*dump --from/],
     ["data snap.db", /there is no WAL in .*; give the member's --wal-dir/],
     [`data data --wal-dir ${wal}`, /once for each data directory/],
     ["snap.db snap.db --since 1000000003", /ends at revision 3, .* before the recovery/],

@@ -51,7 +51,8 @@ export async function withMemberFiles<T>(
     if (!isEtcd && !existsSync(pathsOf(root).format)) {
       throw new CliError(
         `${path} holds no member's data; give a data directory, a member.quarantine-* or ` +
-          "before-disaster-* in one, a snapshot file, or the .mdb file of a store",
+          "before-disaster-* in one, a snapshot file, or the .mdb file of a store; to read " +
+          "backups, use dump --from",
       );
     }
     const wal = walDirectory && findWal(member, resolve(walDirectory), link);
