@@ -144,10 +144,13 @@ test("replicas: without agents", async (t) => {
   await t.test(
     "the old voter returns with --replica → it follows the recovered site as a replica",
     async () => {
+      // A recovery without writes would give way to an original that starts at the same time.
+      await at(replica, "put key recovered");
       await voter.launch(["--replica"]).says(/rejoined as learner/);
       const recovered = new Operator([replica]);
       await recovered.until("a healthy cluster", ({ isHealthy }) => isHealthy);
       assert.match(await recovered.ctl("health"), new RegExp(`${voter.name} +\\w+ +replica`));
+      assert.equal(await at(voter, "get key --print-value-only"), "recovered\n");
     },
   );
 });
