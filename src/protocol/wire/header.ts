@@ -83,6 +83,7 @@ export function readHeader(reader: ByteReader, header: ResponseHeader): void {
         break;
       case 40: // Field 5: leader_id
         header.leaderId = reader.bigUint();
+        if (header.leaderId === 0n) delete header.leaderId;
         break;
       default:
         reader.skip(tag);

@@ -42,6 +42,7 @@ const headerFrom = (header: PbHeader | undefined): wire.ResponseHeader => ({
   memberId: header?.memberId ?? 0n,
   revision: number(header?.revision ?? 0n),
   raftTerm: number(header?.raftTerm ?? 0n),
+  ...(header?.leaderId ? { leaderId: header.leaderId } : {}),
 });
 const revisionFrom = (header: PbHeader | undefined): number => number(header?.revision ?? 0n);
 

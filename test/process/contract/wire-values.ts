@@ -53,6 +53,7 @@ export const header = (prng: Prng): ResponseHeader => ({
   memberId: bigUint(prng),
   revision: int(prng),
   raftTerm: uint(prng),
+  ...(prng.chance(0.5) && { leaderId: bigUint(prng) || 1n }),
 });
 
 export const keyValue = (prng: Prng): KeyValue => ({
