@@ -27,7 +27,7 @@ const FORGET_MS = 600_000;
 /** A running cluster dials its members' addresses every 100 ms. */
 const CALLERS_WAIT_MS = 300;
 
-/** Gives the old cluster of a newly restored host time to call it, if that cluster still runs. */
+/** Gives the old cluster of an empty or newly restored host time to call it, if it still runs. */
 export async function waitForCallers(timers: Timers, electionTimeoutMs: number): Promise<void> {
   await sleep(timers, scaledTimeoutMs(CALLERS_WAIT_MS, electionTimeoutMs));
 }

@@ -7,7 +7,7 @@ import { ctlLine, scaledTimeoutMs } from "#base";
 import { deriveCluster, deriveTokenId, formatId } from "#datadir";
 import { discover, type Discovery } from "#member";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions, fetchPeerReports } from "#peer";
-import { type Digests, type HttpClient, type Logger, sleep } from "#io";
+import type { Digests, HttpClient, Logger } from "#io";
 import { holdingTimers } from "#host";
 import type { PeerMember, PeerReport } from "#peer-api";
 import { REPLICAS_MAX } from "#quorum";
@@ -20,6 +20,7 @@ import {
   type JoinMode,
   type StartMode,
 } from "#recovery";
+import { waitForCallers } from "#supervisor";
 import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { checkInitialCluster } from "../config/bootstrap-checks.ts";
@@ -28,11 +29,6 @@ import { differenceOf, type Resolve } from "../config/same-urls.ts";
 
 /** The timeout for querying a peer during startup, at the default election timeout. */
 const QUERY_MS_MAX = 500;
-/**
- * How long a starting member waits for an existing cluster to connect to it. If a cluster lists
- * this address, its members dial it every 100 ms.
- */
-const CALLERS_WAIT_MS = 300;
 const LOCAL_URL = /^(unixs?:|https?:\/\/(localhost|127\.[\d.]+|\[::1\]):)/;
 const MEMBERS_MS_MAX = 5_000;
 /** The oldest etcd 3.x that can be a peer. Older versions crash on entries that Holdfast writes. */
@@ -92,7 +88,7 @@ export async function queryForEmptyStart(parts: StartModeParts): Promise<EmptySt
   const isAlone =
     config.initialCluster.length === 1 && !peerUrls.every((url) => LOCAL_URL.test(url));
   if (reports.length === 0 && (isAlone || !isNew)) {
-    await waitForCallers(config);
+    await waitForCallers(holdingTimers, config.flags["election-timeout"]);
     reports = await discover({ ...discovery, hints: parts.callers });
   }
   // An unrelated cluster may have used this address, so keep only the clusters that match by ID,
@@ -117,17 +113,13 @@ export async function queryForEmptyStart(parts: StartModeParts): Promise<EmptySt
  * not create a new one.
  */
 export async function findsLiveCluster(parts: StartModeParts): Promise<boolean> {
-  await waitForCallers(parts.config);
+  await waitForCallers(holdingTimers, parts.config.flags["election-timeout"]);
   const { related, bootstrap } = await queryForEmptyStart(parts);
   const live = related.filter(
     ({ leader, clusterId }) =>
       leader !== 0n || areQuorum(related.filter((other) => other.clusterId === clusterId)),
   );
   return decideEmptyStart(live, { ...discoveryOf(parts), bootstrap }).kind !== "configured";
-}
-
-async function waitForCallers({ flags }: StartModeParts["config"]): Promise<void> {
-  await sleep(holdingTimers, scaledTimeoutMs(CALLERS_WAIT_MS, flags["election-timeout"]));
 }
 
 /**
