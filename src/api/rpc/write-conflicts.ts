@@ -5,7 +5,7 @@
  * etcd accepts puts within a delete whose range has no end, and programs use that to clear the
  * keyspace and refill it. Such a put conflicts only if it would keep the deleted value or lease.
  */
-import type { Key } from "#base";
+import { compareKeys, type Key } from "#base";
 import type { RequestOp, TxnRequest } from "#wire";
 
 const OPEN_END = "\0";
@@ -56,7 +56,7 @@ function writesOfBranch(ops: readonly RequestOp[]): Writes | undefined {
       nested.push(writes);
     }
   }
-  ownDeletes.sort((a, b) => (a.lo < b.lo ? -1 : a.lo > b.lo ? 1 : 0));
+  ownDeletes.sort((a, b) => compareKeys(a.lo, b.lo));
   const own = join(ownDeletes, []);
   // One pass in each direction checks every nested transaction against all the others.
   const deletes = joinDeletes(own, nested);
