@@ -3,7 +3,7 @@
  * is enough. Every member is also asked directly, because a partition may hide it from the others.
  */
 import type { ClusterReport } from "#assessment";
-import { codeOf } from "#base";
+import { codeOf, errorText } from "#base";
 import type { ClusterMember } from "#client";
 import {
   absenceOf,
@@ -228,7 +228,8 @@ async function probeStandbys(
     Promise.any(own.map((url) => reader.get(url + DETAILS_PATH))).then(
       () => [],
       ({ errors: [error] }: AggregateError) => {
-        const absence = absenceOf({ absence: { kind: "silent", text: "" }, error }, undefined);
+        const text = errorText(error);
+        const absence = absenceOf({ absence: { kind: "silent", text }, error }, undefined);
         return [{ name, url: own.join(), absence }];
       },
     ),

@@ -39,9 +39,9 @@ export const REPORT_STATES = {
    * A member or standby is running, but `holdfast health` cannot reach its client URL. This is
    * reported only if the URL is in `--endpoints`, or if other client URLs are reachable.
    */
-  "endpoint-unreachable": ({ url }: Facts<{ url: string }>) =>
+  "endpoint-unreachable": ({ url, cause }: Facts<{ url: string; cause?: string | undefined }>) =>
     warning(
-      `it runs, but its endpoint ${url} cannot be reached from here`,
+      `it runs, but its endpoint ${url} cannot be reached from here${cause ? ` (${cause})` : ""}`,
       "clients on this network cannot use it",
       "check the firewall, and its --listen-client-urls and --advertise-client-urls",
     ),

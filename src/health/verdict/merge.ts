@@ -56,7 +56,7 @@ export function mergeAnswers(answers: Answers): ClusterReport {
       ...answers.closedStandbys.map(({ name, url, absence }) =>
         absence.kind === "tls"
           ? diagnose("tls-rejected", { name, remedy: absence.text })
-          : diagnose("endpoint-unreachable", { name, url }),
+          : diagnose("endpoint-unreachable", { name, url, cause: absence.text }),
       ),
     ],
   };
@@ -203,5 +203,5 @@ function reachFindings(
   if (url === undefined || clusterReport !== undefined) return [];
   return absence?.kind === "foreign"
     ? [diagnose("address-taken", { name, foreignMember: absence.text })]
-    : [diagnose("endpoint-unreachable", { name, url })];
+    : [diagnose("endpoint-unreachable", { name, url, cause: absence?.text })];
 }
