@@ -23,7 +23,7 @@ const LAG_ENTRIES_MAX = 1_000;
  * lags during an election.
  */
 const REPLICA_LAG_SECONDS_MAX = 10;
-const SILENCE = /(ECONNREFUSED|ECONNRESET|ETIMEDOUT)$/;
+const SILENCE = /(ECONNREFUSED|ECONNRESET|ETIMEDOUT|did not respond in time)$/;
 
 /** Returns the findings that come from comparing the members' leader priorities and client URLs. */
 export function clusterFindings(
@@ -180,6 +180,7 @@ function presenceFindings(
         isLearner,
         place: placeOf(clusterReport),
         ...situation,
+        ...causeIn(absence),
       }),
     ];
   if (role === "silent") {
@@ -223,8 +224,12 @@ function presenceFindings(
 
 /** The error of the request to a host, if it says more than that the host does not respond. */
 function causeIn(absence: Absence | undefined): { cause?: string } {
-  const isNamed = /: [A-Z][A-Z_]+$/.test(absence?.text ?? "");
-  return absence && isNamed && !SILENCE.test(absence.text) ? { cause: absence.text } : {};
+  if (absence === undefined || absence.idle !== undefined || SILENCE.test(absence.text)) return {};
+  return absence.kind === "old" ? {} : { cause: absenceText(absence) };
+}
+
+function absenceText({ kind, text }: Absence): string {
+  return kind === "foreign" ? `${text} responds at its address` : text;
 }
 
 /** The findings for a host that is running but has provided no health report. */
@@ -297,7 +302,7 @@ function standbyFindings(
     return [...report.findings, ...(seconds > CLOCK_SECONDS_MAX ? [skew] : [])];
   }
   if (absence?.kind === "old" || absence?.kind === "unreadable") return unchecked(name, absence);
-  const cause = absence?.text ?? "no report";
+  const cause = absence === undefined ? "no report" : absenceText(absence);
   const { wasVoter } = standby;
   return [
     diagnose("standby-missing", {

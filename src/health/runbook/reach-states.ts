@@ -268,7 +268,10 @@ export const REACH_STATES = {
       return (
         planned(facts) ??
         error(
-          "it was added but has never joined: it has not started, or cannot reach the others",
+          withCause(
+            "it was added but has never joined: it has not started, or cannot reach the others",
+            facts,
+          ),
           facts.isLearner ? "this learner cannot be promoted" : REDUNDANCY,
           facts.isFrozen === true ? `${first}; ${FROZEN}` : first + otherwise,
         )

@@ -179,6 +179,7 @@ test("health: a standby's client port is blocked, or has another host's certific
   ];
   const { get } = inFleet(fakes, [], { standbys });
   assert.match(await causeOf(fakes, { get }), /^s: it runs, but its endpoint http:..s:2379 cannot/);
+  assert.match(await causeOf(fakes, { get }), /from here \(no route to host\)/);
   const restarting = async (url: string) =>
     (await get(url)).replaceAll('"reaches"', '"restarting":"s",$&');
   assert.deepEqual((await check(fakes, { get: restarting })).causes, []);
@@ -188,6 +189,11 @@ test("health: a standby's client port is blocked, or has another host's certific
     await causeOf(fakes, { get: rejecting }),
     /^s: it is running, but the TLS handshake/,
   );
+});
+
+test("health: only its peers reach a member → the error of its endpoint is named", async () => {
+  const fakes = members(3, "", { c: { isOutOfReach: true } });
+  assert.match(await causeOf(fakes), /^c: it runs, but .* from here \(.*no route to host\)/);
 });
 
 test("health: a leader of 0.5.0 restarts a host → progress, but only for that host", async () => {
@@ -215,6 +221,8 @@ test("health: the peers' requests to a member fail with an error of their own �
   };
   assert.match(await failingWith("ENOTFOUND"), /^c: it does not respond \(\S+ ENOTFOUND\)\./);
   assert.match(await failingWith("ETIMEDOUT"), /^c: it does not respond\./);
+  for (const error of ["ERR_SSL_TLSV1_ALERT_UNKNOWN_CA", "the certificate is revoked"])
+    assert.ok((await failingWith(error)).includes(`respond (http://c:2380: ${error}).`), error);
 });
 
 test("health: a voter is cut off from the leader alone → the leader's zone may be lost", async () => {
