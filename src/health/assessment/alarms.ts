@@ -19,7 +19,7 @@ export function alarmFindings(clusterReport: ClusterReport, rows: readonly Membe
     if (alarm === "NOSPACE") {
       if (report !== undefined && report.isPartial !== true) return [];
       // All members have the same data, so use a peer's quota usage if this member is down.
-      const share = row.quotaShare ?? rows.find((one) => one.quotaShare)?.quotaShare ?? 1;
+      const share = row.quotaShare ?? rows.find((one) => one.quotaShare)?.quotaShare ?? 0;
       if (share >= NEARLY_USED_SHARE) return diagnose("quota-exceeded", { name, ...about });
     } else if (report?.faults.some(({ member }) => member !== undefined)) return [];
     if (alarm === "CORRUPT") return diagnose("corrupt-member", { name });

@@ -51,7 +51,11 @@ export const ALARM_STATES = {
       explains: largerQuota === undefined ? ["quota-use"] : ["quota-setting", "quota-use"],
       isClusterWide: true,
     }),
-    (facts: Facts<CompactionFacts & { percent?: number; largerQuota?: number }>) => {
+    (
+      facts: Facts<
+        CompactionFacts & { percent?: number; largerQuota?: number; isDiskUnknown?: true }
+      >,
+    ) => {
       if (facts.largerQuota !== undefined) {
         return error(
           "alarm NOSPACE: the storage quota is used up, and is smaller than that of other voters",
@@ -61,10 +65,11 @@ export const ALARM_STATES = {
         );
       }
       const { action, commands } = freeSpace(facts, raiseQuota(facts), DISARM_COMMAND);
+      const disk = facts.isDiskUnknown ? "its free disk space is unknown" : "its disk has space";
       const problem =
         facts.percent === undefined
           ? "the storage quota is used up"
-          : `${facts.percent} % of the storage quota is in use, and its disk has space: a write ` +
+          : `${facts.percent} % of the storage quota is in use, and ${disk}: a write ` +
             "was larger than the rest of the quota, or space has been freed since";
       const row = error(`alarm NOSPACE: ${problem}`, "writes are rejected", action);
       return withCommands(row, ...commands);

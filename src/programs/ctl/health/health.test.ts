@@ -347,6 +347,16 @@ test("health: NOSPACE below the quota, of a member that does not say why → no 
   assert.match(finding?.action ?? "", /check its disk/);
 });
 
+test("health: NOSPACE, and no member reports its quota → the quota is not called used up", async () => {
+  const reader = clusterReaderOf(ETCD, [{ memberId: 2n, alarm: "nospace" }]);
+  const status: ClusterReader["status"] = async (...args) => ({
+    ...(await reader.status(...args)),
+    dbSizeQuotaBytes: 0,
+  });
+  const { findings } = assessPoll(await pollCluster({ ...reader, status }), 7);
+  assert.equal(findings[0]?.state, "alarm-unexplained");
+});
+
 // Regression: without the cluster's certificates, a healthy cluster was reported as having lost
 // quorum, with advice to start disaster recovery.
 test("health: a TLS failure names the flag to pass, and is not reported as lost quorum", async () => {

@@ -49,3 +49,10 @@ test("capacity: NOSPACE although no limit is reached → commands that end it", 
   assert.deepEqual(commandsAt(false), ["holdfast ctl compaction --physical 5", disarm]);
   assert.deepEqual(commandsAt(true), [disarm]);
 });
+
+test("capacity: NOSPACE before the disk is measured → the disk is not said to have space", () => {
+  const problemWith = (disk: CapacityFacts["disk"]): string =>
+    findingsWith({ hasNoSpace: true, disk })[0]?.problem ?? "";
+  assert.match(problemWith(DISK), /its disk has space/);
+  assert.match(problemWith(undefined), /its free disk space is unknown/);
+});

@@ -69,7 +69,8 @@ function causesOfNoSpace(facts: CapacityFacts): Finding[] {
     ...(isDiskLow ? [diagnose("disk-full", { name, place })] : []),
   ];
   if (found.length > 0) return found;
-  return [diagnose("quota-exceeded", { ...about, percent: percentOf(share) })];
+  const unmeasured = facts.disk === undefined && ({ isDiskUnknown: true } as const);
+  return [diagnose("quota-exceeded", { ...about, percent: percentOf(share), ...unmeasured })];
 }
 
 function nearLimits(facts: CapacityFacts): Finding[] {
