@@ -54,8 +54,8 @@ export const RULE_STATES = {
       const { leader, url, successor } = facts;
       const move = moveLeader(url, successor ?? "");
       const finding = error(
-        `its data is lost or corrupt, and the leader ${leader} runs etcd, which ` +
-          "cannot repair members",
+        `its data is lost or corrupt, and the leader ${leader} appears to run etcd, ` +
+          "which cannot repair members",
         REDUNDANCY,
         successor === undefined ? replacement(facts) : `run \`${move}\`, ${REACH_LEADER}`,
       );
@@ -71,7 +71,7 @@ export const RULE_STATES = {
     const move = moveLeader(url, preferred);
     return withCommands(
       warning(
-        `${name} leads and ignores priorities, because it runs etcd`,
+        `${name} leads and ignores priorities: it reports none, like etcd and Holdfast before 0.3`,
         PRIORITY_RISK,
         `upgrade it, or run \`${move}\`, ${REACH_LEADER}`,
       ),
