@@ -174,7 +174,8 @@ export class PriorityTransfers {
     if (peers.length > 0) return diagnose("preferred-leader-disconnected", { name, peers });
     if (!this.allows(id)) return waiting("the fleet is restarting or draining its host");
     const candidate = this.#candidateOf(id, follower);
-    if (candidate === undefined) return waiting("it lags behind the leader or has an alarm");
+    if (candidate === undefined)
+      return waiting("it lags behind the leader, has an alarm, or holds different data");
     if (!isInBackoff(candidate)) return waiting("it has been healthy for only a moment");
     const { electionTimeoutMs } = this.#options.settings;
     const seconds = Math.ceil((timeoutsLeft(candidate) * electionTimeoutMs) / 1_000);
