@@ -138,7 +138,7 @@ export class Relay {
   }
 
   async #firstClusterReport(request: HttpRequest): Promise<HttpResponse> {
-    let failure = "no member responds";
+    let failure = "it knows of none";
     for (const url of this.#memberUrls()) {
       try {
         return await this.#clusterReport(url, request);
