@@ -128,6 +128,16 @@ test("plan: a fleet restart takes standbys, then followers, then the leader, and
     plan(view("a b::dead c", waiting, 60_000), 0).text,
     "stop the restart: b did not come back within 60s",
   );
+  assert.equal(
+    plan(view("a b::behind c", waiting, 60_000), 0).text,
+    "stop the restart: b restarted, but was not healthy within 60s",
+  );
+});
+
+test("plan: a learner does not respond → it is not said to be catching up", () => {
+  const textOf = (traits: string): string => plan(view(`a b c::learner,${traits}`), 0).text;
+  assert.equal(textOf("behind"), "learner c is catching up");
+  assert.equal(textOf("down"), "learner c is starting, down or cut off");
 });
 
 test("plan: a drain and a restart choose the next leader by priority, and priorities undo neither", () => {

@@ -305,7 +305,10 @@ function finishLearner(view: FleetView, voters: Voters): FleetPlan | undefined {
       `${name} cannot vote: ${learner.unfitness}; correct that, or drain it`,
     );
   }
-  if (!isHealthy(learner)) return blocked("catching-up", `learner ${name} is catching up`);
+  if (!isHealthy(learner)) {
+    const state = learner.isActive ? "is catching up" : "is starting, down or cut off";
+    return blocked("catching-up", `learner ${name} ${state}${hungText([learner])}`);
+  }
   if (mustWait(view, voters)) return explainWait(view, voters);
   const unlinked = requireLinks([learner.agent], voters);
   if (unlinked !== undefined) {

@@ -88,7 +88,7 @@ function awaitAll(awaited: readonly { readonly name: string }[]): FleetPlan | un
   if (awaited.length === 0) return undefined;
   return blocked(
     "catching-up",
-    `${namesOf(awaited)} is catching up as a replica; if it cannot, drain it`,
+    `${namesOf(awaited)} does not serve as a replica yet; if it cannot catch up, drain it`,
   );
 }
 

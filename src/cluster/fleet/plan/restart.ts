@@ -42,7 +42,8 @@ export function awaitRestart(view: FleetView): FleetPlan | undefined {
   if (!isOverdue) {
     return blocked("restarting", `waiting for ${name} to restart and catch up`);
   }
-  return stop(restart, `${name} did not come back within ${seconds(view.deadAfterMs)}`);
+  const failure = back === undefined ? "did not come back" : "restarted, but was not healthy";
+  return stop(restart, `${name} ${failure} within ${seconds(view.deadAfterMs)}`);
 }
 
 function stop({ pending }: Restart, reason: string): FleetPlan {
