@@ -32,3 +32,12 @@ test("decideHost: a WAL is left without its data → no host creates or restores
   assert.match(JSON.stringify(decideHost(restoring, [], undefined)), waits);
   assert.equal(decideHost(orphan, [], undefined).kind, "bootstrap");
 });
+
+test("decideHost: only a leaderless member without an agent responds → it is not called lost", () => {
+  const standby = host("a", { cluster: CLUSTER });
+  const plain = host("p", { cluster: CLUSTER, hasData: true });
+  const waitOf = (hosts: (typeof plain)[]): string =>
+    JSON.stringify(decideHost(standby, [], undefined, [], [], hosts));
+  assert.match(waitOf([]), /no member of cluster \S+ responds/);
+  assert.match(waitOf([plain]), /no host that responds leads/);
+});

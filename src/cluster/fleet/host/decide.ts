@@ -151,13 +151,15 @@ function leaderless(
   plain: readonly HostFacts[],
 ): string {
   const { id } = cluster;
-  const leader = leaderAmong(plain.filter((host) => isSameCluster(host.cluster, cluster)));
+  const ownPlain = plain.filter((host) => isSameCluster(host.cluster, cluster));
+  const leader = leaderAmong(ownPlain);
   if (leader !== undefined)
     return (
       `the leader, ${leader.name}, has no agent; restart it as "holdfast agent", so that it adds ` +
       "this host"
     );
-  if (own.some(({ hasData }) => hasData)) return `no host that responds leads cluster ${id}`;
+  if ([...own, ...ownPlain].some(({ hasData }) => hasData))
+    return `no host that responds leads cluster ${id}`;
   return (
     `no member of cluster ${id} responds; if all are lost for good, stop this agent and remove ` +
     "agent.json from its data directory, so that it can join another cluster"
