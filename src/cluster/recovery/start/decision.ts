@@ -120,8 +120,9 @@ function decideLostWal(facts: LostWalFacts): StartDecision {
   }
   if (!mayReturn || worksWithout(known, reports)) return { kind: "replace-wal", cause, known };
   const advice =
-    "nothing was changed, because too few other members are running to replace this one; " +
-    "if the WAL is lost for good, start them first, or see docs/operating/quorum-loss.md";
+    "nothing was changed, because replacing this member takes a quorum of other members with " +
+    "data, and too few respond; if the WAL is lost for good, start them first, or see " +
+    "docs/operating/quorum-loss.md";
   return { kind: "exit", error: new DataDirectoryError(`${cause.message}; ${advice}`) };
 }
 

@@ -53,7 +53,7 @@ export function planJoinIncarnation(
   const learner = isVoteNeeded ? learnerAhead(holders) : undefined;
   if (learner !== undefined) {
     return new DataDirectoryError(
-      `${refused}: ${learner} has newer data than any running voter, and has no ` +
+      `${refused}: ${learner} has newer data than any reachable voter, and has no ` +
         "vote, so it cannot be elected; start any stopped voters, or stop " +
         `${learner} and run \`holdfast disaster\` on its data; to discard its ` +
         `newer writes, stop ${learner} and start this member again`,
