@@ -25,14 +25,19 @@ export function reportHeaders(report: PeerReport): HttpHeaders {
 
 /**
  * Fetches a report from each peer URL in parallel. Leaves out peers that do not respond or that
- * list no members.
+ * list no members, and passes their errors to `onFailure`.
  */
 export async function fetchPeerReports(
   options: FetchOptions,
   urls: readonly string[],
+  onFailure?: (url: string, error: unknown) => void,
 ): Promise<PeerReport[]> {
   const outcomes = await Promise.allSettled(urls.map((url) => fetchReport(options, url)));
-  return outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? [outcome.value] : []));
+  return outcomes.flatMap((outcome, at) => {
+    if (outcome.status === "fulfilled") return [outcome.value];
+    onFailure?.(urls[at] as string, outcome.reason);
+    return [];
+  });
 }
 
 async function fetchReport(options: FetchOptions, url: string): Promise<PeerReport> {

@@ -4,7 +4,7 @@ import { deriveMemberId } from "#datadir";
 import { systemDigests as digests } from "#host";
 import type { HttpClient } from "#io";
 import { decideEmptyStart, type StartMode } from "#recovery";
-import { startModeOf, type StartModeParts, queryForEmptyStart } from "./start-mode.ts";
+import { discoveryOf, startModeOf, type StartModeParts, queryForEmptyStart } from "./start-mode.ts";
 import { readInitialCluster } from "../config/initial-cluster.ts";
 
 const A = "http://10.0.0.1:2380";
@@ -177,7 +177,10 @@ test("empty start: an older member can join a newer cluster only during a downgr
   assert.equal((await begin(ALL, { [A]: going }, given(6))).kind, "join");
   await assert.rejects(begin(ALL, { [A]: going }, given(5)), /incompatible/);
   const young = { rows: ROWS, version: "not_decided" };
-  await assert.rejects(begin(ALL, { [A]: young }), /no member reported the cluster version/);
+  await assert.rejects(
+    begin(ALL, { [A]: young }),
+    /no member reported the cluster version \(.*ECONNREFUSED/,
+  );
 });
 
 test("empty start: without --compat, a member joins a newer cluster as its version, if it knows that", async () => {
@@ -207,4 +210,27 @@ test("empty start: joining etcd 3.4 is refused, with upgrade advice (PV-04)", as
     begin(ALL, { [A]: old }),
     /members of etcd 3\.4\.23, .* upgrade them to 3\.5/,
   );
+});
+
+test("discoveryOf: a query fails repeatedly → its error is logged once", async () => {
+  const logged: unknown[] = [];
+  const info = (_: string, fields: unknown): void => void logged.push(fields);
+  const config = {
+    ...{ name: "c", dataDirectory: "/data", advertisePeerUrls: [C], initialCluster: [] },
+    ...{
+      initialClusterState: "new" as const,
+      clusterToken: "token",
+      flags: FLAGS,
+      minorVersion: 7,
+    },
+  };
+  const { queryPeers } = discoveryOf({
+    config,
+    http: network({}),
+    callers: () => [],
+    logger: { info },
+  });
+  assert.deepEqual([await queryPeers([A]), await queryPeers([A])], [[], []]);
+  assert.equal(logged.length, 1);
+  assert.match(JSON.stringify(logged), /ECONNREFUSED/);
 });

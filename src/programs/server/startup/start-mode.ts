@@ -3,7 +3,7 @@
  * its peer URLs. Otherwise it bootstraps or joins, as its flags say. Where etcd has the same error,
  * the message is copied from etcd.
  */
-import { ctlLine, scaledTimeoutMs } from "#base";
+import { ctlLine, errorText, scaledTimeoutMs } from "#base";
 import { deriveCluster, deriveTokenId, formatId } from "#datadir";
 import { discover, type Discovery } from "#member";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions, fetchPeerReports } from "#peer";
@@ -30,6 +30,8 @@ import { differenceOf, type Resolve } from "../config/same-urls.ts";
 /** The timeout for querying a peer during startup, at the default election timeout. */
 const QUERY_MS_MAX = 500;
 const LOCAL_URL = /^(unixs?:|https?:\/\/(localhost|127\.[\d.]+|\[::1\]):)/;
+/** How many logged query errors are remembered. Beyond that, they may be logged again. */
+const LOGGED_FAILURES_MAX = 256;
 const MEMBERS_MS_MAX = 5_000;
 /** The oldest etcd 3.x that can be a peer. Older versions crash on entries that Holdfast writes. */
 const ETCD_MINOR_MIN = 5;
@@ -58,14 +60,28 @@ export interface StartModeParts {
   readonly logger: Logger;
 }
 
-export function discoveryOf(parts: Pick<StartModeParts, "callers" | "config" | "http">): Discovery {
-  const { config, http, callers } = parts;
+export function discoveryOf(
+  parts: Pick<StartModeParts, "callers" | "config" | "http"> & {
+    readonly logger: Pick<Logger, "info">;
+  },
+): Discovery {
+  const { config, http, callers, logger } = parts;
   const listed = config.initialCluster.find(({ name }) => name === config.name)?.peerUrls ?? [];
   const timeoutMs = scaledTimeoutMs(QUERY_MS_MAX, config.flags["election-timeout"]);
+  // Peers are queried repeatedly, so log each error of a URL only once.
+  const logged = new Set<string>();
+  const onFailure = (url: string, thrown: unknown): void => {
+    const error = errorText(thrown);
+    const key = `${url} ${error}`;
+    if (logged.has(key)) return;
+    if (logged.size >= LOGGED_FAILURES_MAX) logged.clear();
+    logged.add(key);
+    logger.info("cannot query a peer", { url, error });
+  };
   return {
     peerUrls: [...new Set([...config.advertisePeerUrls, ...listed])],
     hints: () => [...otherUrls(config), ...callers()],
-    queryPeers: (urls) => fetchPeerReports({ http, timeoutMs }, urls),
+    queryPeers: (urls) => fetchPeerReports({ http, timeoutMs }, urls, onFailure),
   };
 }
 
@@ -312,8 +328,9 @@ async function checkVersions(
   const isDowngrading = others.map((member) =>
     ofFirstUrl(member, (url) => fetchDowngradeEnabled(options, url)),
   );
+  const failures: string[] = [];
   const versions = await Promise.all(
-    others.map((member) => ofFirstUrl(member, (url) => fetchVersions(options, url))),
+    others.map((member) => ofFirstUrl(member, (url) => fetchVersions(options, url), failures)),
   );
   const old = versions.find((version) => version?.isEtcd && isOld(version.server));
   if (old !== undefined) {
@@ -341,11 +358,12 @@ async function checkVersions(
     });
   }
   if (refused.length === 0 && minors.some((minor) => minor !== undefined)) return own;
+  const seen = failures.length === 0 ? "" : ` (${failures.join("; ")})`;
   const reason =
     refused.length > 0
       ? `the cluster has version ${refused.join(", ")}, but this member has ` +
         `3.${config.minorVersion}.0; raise --compat to the cluster's version`
-      : "no member reported the cluster version";
+      : `no member reported the cluster version${seen}`;
   throw new ConfigError(`incompatible with current running cluster: ${reason}`);
 }
 
@@ -358,15 +376,18 @@ function isOld(server: string): boolean {
   return Number(/^3\.(\d+)\./.exec(server)?.[1]) < ETCD_MINOR_MIN;
 }
 
+/** The first answer at any of the member's URLs. Appends the errors before it to `failures`. */
 async function ofFirstUrl<T>(
   { peerUrls }: PeerMember,
   ask: (url: string) => Promise<T>,
+  failures: string[] = [],
 ): Promise<T | undefined> {
   for (const url of peerUrls) {
     try {
       return await ask(url);
-    } catch {
+    } catch (error) {
       // Another URL of the same member may answer.
+      failures.push(`${url}: ${errorText(error)}`);
     }
   }
   return undefined;
