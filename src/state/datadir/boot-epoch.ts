@@ -10,7 +10,7 @@ import { LINEAGE, type Lineage } from "#lineage";
 import { matches } from "#schema";
 import type { BootEpoch } from "#wire";
 import { unsealed, writeSealed } from "./sealed-file.ts";
-import { readWhole } from "./whole-file.ts";
+import { type OnUnreadable, readWhole } from "./whole-file.ts";
 
 const LOSS_REASONS = [
   /** The disk lacks state that the member had acknowledged, or its WAL is corrupt. */
@@ -95,8 +95,9 @@ export async function nextBootEpoch(
   disk: Disk,
   path: string,
   { nonce, wallMs }: { readonly nonce: number; readonly wallMs: number },
+  onUnreadable?: OnUnreadable,
 ): Promise<{ bootEpoch: StoredBootEpoch; isDamaged: boolean }> {
-  const stored = await readBootEpoch(disk, path);
+  const stored = await readBootEpoch(disk, path, onUnreadable);
   if (stored === undefined) {
     return { bootEpoch: { epoch: Math.floor(wallMs / 1_000), nonce, base: 0 }, isDamaged: true };
   }
@@ -107,8 +108,9 @@ export async function nextBootEpoch(
 export async function readBootEpoch(
   disk: Disk,
   path: string,
+  onUnreadable?: OnUnreadable,
 ): Promise<StoredBootEpoch | undefined> {
-  const bytes = await readWhole(disk, path);
+  const bytes = await readWhole(disk, path, onUnreadable);
   return bytes === undefined ? NO_BOOT_EPOCH : parseBootEpoch(unsealed(bytes));
 }
 

@@ -117,3 +117,11 @@ test("openDataDirectory: refuses a directory with an unfinished recovery", async
   mkdirSync(pathsOf(root).oldRecovery);
   await assert.rejects(openDataDirectory(hostDisk, root), /holdfast disaster recover .* --yes/);
 });
+
+test("openDataDirectory: the disk fails to read the format file → the refusal names that error", async (t) => {
+  const root = temporary(t);
+  await openDataDirectory(hostDisk, root);
+  const error = Object.assign(new Error("EIO: i/o error, read"), { code: "EIO" });
+  const failing = { ...hostDisk, readFile: () => Promise.reject(error) };
+  await assert.rejects(openDataDirectory(failing, root), /format cannot be read \(EIO: i.o error/);
+});

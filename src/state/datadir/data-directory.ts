@@ -131,14 +131,17 @@ async function checkFormat(
   { repairs }: { readonly repairs: boolean },
 ): Promise<void> {
   const wanted = FORMAT_LINE;
-  const bytes = await readWhole(disk, path);
+  const advice = "put back a copy of the file, or move the directory aside and restore a backup";
+  const bytes = await readWhole(disk, path, (error) => {
+    throw new DataDirectoryError(
+      `${path} cannot be read (${error}); check the disk, then ${advice}`,
+    );
+  });
   const found = bytes === undefined ? wanted : formatIn(bytes);
   if (found === undefined) {
     const text = JSON.stringify(bytes?.toString("utf8").slice(0, 40));
     throw new DataDirectoryError(
-      `${path} says ${text}, wanted "${wanted}"; the file is damaged ` +
-        "or not Holdfast's: put back a copy of the file, or move the directory aside and " +
-        "restore a backup",
+      `${path} says ${text}, wanted "${wanted}"; the file is damaged or not Holdfast's: ${advice}`,
     );
   }
   const number = Number(found.slice(FORMAT_PREFIX.length));

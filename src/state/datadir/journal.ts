@@ -16,7 +16,7 @@ import { beginRenames, endRenames } from "./etcd-guard.ts";
 import type { DataDirectory } from "./layout.ts";
 import { sealed, unsealed } from "./sealed-file.ts";
 import { isVacant } from "./vacancy.ts";
-import { readWhole, writeWhole } from "./whole-file.ts";
+import { type OnUnreadable, readWhole, writeWhole } from "./whole-file.ts";
 
 export interface DataPlace {
   readonly disk: Disk;
@@ -76,16 +76,20 @@ export async function runJournal(place: DataPlace, journal: Journal): Promise<vo
 export async function finishJournal(place: DataPlace): Promise<Journal["kind"] | undefined> {
   const { disk, paths } = place;
   if (!(await disk.exists(paths.journal))) return undefined;
-  const journal = await readJournal(place);
+  let fault = "is damaged";
+  const journal = await readJournal(place, (error) => (fault = `cannot be read (${error})`));
   if (journal !== undefined) return resumeJournal(place, journal);
-  throw stuck(paths, "renames", `${paths.journal} is damaged`);
+  throw stuck(paths, "renames", `${paths.journal} ${fault}`);
 }
 
 /**
  * Reads the journal file. Undefined if it is missing, damaged, or in an earlier release's format.
  */
-export async function readJournal(place: DataPlace): Promise<StoredJournal | undefined> {
-  const bytes = await readWhole(place.disk, place.paths.journal);
+export async function readJournal(
+  place: DataPlace,
+  onUnreadable?: OnUnreadable,
+): Promise<StoredJournal | undefined> {
+  const bytes = await readWhole(place.disk, place.paths.journal, onUnreadable);
   const text = bytes && unsealed(bytes.subarray(HEADER.length));
   return text === undefined ? undefined : (JSON.parse(text) as StoredJournal);
 }

@@ -45,9 +45,11 @@ export async function finishOldConversion(place: DataPlace): Promise<Finished> {
 export async function finishOldMove(place: DataPlace): Promise<Finished> {
   const { disk } = place;
   const { member, oldMove, rejoin } = place.paths;
-  const suffix = (await readWhole(disk, oldMove))?.toString();
+  let fault = "is damaged";
+  const bytes = await readWhole(disk, oldMove, (error) => (fault = `cannot be read (${error})`));
+  const suffix = bytes?.toString();
   if (suffix === undefined) return undefined;
-  if (suffix === "") throw stuck(place.paths, "move", `${oldMove} is damaged`);
+  if (suffix === "") throw stuck(place.paths, "move", `${oldMove} ${fault}`);
   // Finish the move only if it is half done. If `member` has not been moved yet, or was created
   // after the move, it may since have been run without an agent and hold new writes.
   const isHalfDone = (await disk.exists(member + suffix))

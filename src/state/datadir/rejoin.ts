@@ -149,7 +149,8 @@ async function removeOldest(
 
 async function readRejoin(disk: Disk, root: string): Promise<Rejoin | undefined> {
   const path = pathsOf(root).rejoin;
-  const bytes = await readWhole(disk, path);
+  let diskError: string | undefined;
+  const bytes = await readWhole(disk, path, (error) => (diskError = error));
   if (bytes === undefined) return undefined;
   try {
     const parsed = JSON.parse(unsealed(bytes) ?? "") as Rejoin & { members: PeerMember[] };
@@ -167,9 +168,9 @@ async function readRejoin(disk: Disk, root: string): Promise<Rejoin | undefined>
     };
   } catch (error) {
     throw new DataDirectoryError(
-      `${path} cannot be read (${(error as Error).message}); it records the id under which this ` +
-        "member rejoins its cluster: if the other members are healthy, move the data directory " +
-        "aside and start with an empty one",
+      `${path} cannot be read (${diskError ?? (error as Error).message}); it records the id ` +
+        "under which this member rejoins its cluster: if the other members are healthy, move the " +
+        "data directory aside and start with an empty one",
     );
   }
 }

@@ -8,7 +8,7 @@ import { assert, closing, crc32c } from "#base";
 import type { Disk } from "#io";
 import { decodePeerNote, encodePeerNote, type Watermark } from "#wire";
 import { NO_BOOT_EPOCH } from "./boot-epoch.ts";
-import { readWhole, writeWhole } from "./whole-file.ts";
+import { type OnUnreadable, readWhole, writeWhole } from "./whole-file.ts";
 
 /** Large enough for the watermarks of 255 members. */
 const SLOT_BYTES = 32 * 1024;
@@ -37,8 +37,12 @@ export async function writeWatermarks(
 }
 
 /** Reads the watermarks. Returns [] if the file is missing, undefined if both slots are corrupt. */
-export async function readWatermarks(disk: Disk, path: string): Promise<Watermark[] | undefined> {
-  const bytes = await readWhole(disk, path);
+export async function readWatermarks(
+  disk: Disk,
+  path: string,
+  onUnreadable?: OnUnreadable,
+): Promise<Watermark[] | undefined> {
+  const bytes = await readWhole(disk, path, onUnreadable);
   if (bytes === undefined) return [];
   const note = noteIn(bytes) ?? noteIn(bytes.subarray(SLOT_BYTES));
   return note === undefined ? undefined : [...(decodePeerNote(note)?.watermarks ?? [])];

@@ -28,10 +28,15 @@ export async function beginBootEpoch(
   const { disk, paths, clock, entropy, logger, acceptsRollback, forceNewCluster } = opening;
   const nonce = Math.max(1, entropy.bytes(4).readUInt32LE(0));
   const wallMs = clock.wallMs();
-  const { bootEpoch: next, isDamaged } = await nextBootEpoch(disk, paths.bootEpoch, {
-    nonce,
-    wallMs,
-  });
+  const { bootEpoch: next, isDamaged } = await nextBootEpoch(
+    disk,
+    paths.bootEpoch,
+    {
+      nonce,
+      wallMs,
+    },
+    logDiskError(opening, paths.bootEpoch),
+  );
   if (isDamaged)
     logger.warn("cannot read the boot epoch file; starting a new epoch", { path: paths.bootEpoch });
   const isForced = acceptsRollback || forceNewCluster || join?.recovery === "accept-loss";
@@ -49,7 +54,11 @@ export async function beginBootEpoch(
     );
   }
   await writeBootEpoch(disk, paths.bootEpoch, stored);
-  const watermarks = await readWatermarks(disk, paths.watermarks);
+  const watermarks = await readWatermarks(
+    disk,
+    paths.watermarks,
+    logDiskError(opening, paths.watermarks),
+  );
   if (watermarks === undefined) {
     logger.warn("cannot read the peer watermark file; rebuilding it from peers", {
       path: paths.watermarks,
@@ -59,6 +68,10 @@ export async function beginBootEpoch(
   const walWrites = isDamaged ? undefined : await orphanedWrites(opening, next, log);
   const acceptsLoss = acceptsRollback;
   return { paths, stored, watermarks: watermarks ?? [], rejoin, witness, acceptsLoss, walWrites };
+}
+
+function logDiskError({ logger }: Opening, path: string): (error: string) => void {
+  return (error) => logger.warn("the disk fails to read a file", { path, error });
 }
 
 /**
@@ -89,7 +102,7 @@ async function openWitness(opening: Opening): Promise<BootState["witness"]> {
   await disk.makeDirectory(witnessDirectory, 0o700);
   await disk.syncDirectory(parentOf(witnessDirectory));
   const path = `${witnessDirectory}/${name}.witness`;
-  const watermarks = await readWatermarks(disk, path);
+  const watermarks = await readWatermarks(disk, path, logDiskError(opening, path));
   if (watermarks === undefined)
     logger.warn("cannot read the rollback witness file; recreating it", { path });
   return { path, watermarks: watermarks ?? [] };

@@ -29,7 +29,8 @@ export async function settleCompat(
   given: number | undefined,
 ): Promise<number | undefined> {
   const path = pathsOf(root).compat;
-  const bytes = await readWhole(disk, path);
+  let fault = "is damaged";
+  const bytes = await readWhole(disk, path, (error) => (fault = `cannot be read (${error})`));
   if (bytes === undefined) return undefined;
   if (given !== undefined) {
     if (!bytes.equals(encodeCompat(given))) await writeCompat(disk, root, given);
@@ -38,6 +39,6 @@ export async function settleCompat(
   const minor = /^3\.(\d+)$/.exec(unsealed(bytes) ?? "")?.[1];
   if (minor !== undefined) return Number(minor);
   throw new DataDirectoryError(
-    `${path} is damaged; start once with --compat set to the cluster version to rewrite it`,
+    `${path} ${fault}; start once with --compat set to the cluster version to rewrite it`,
   );
 }
