@@ -209,3 +209,22 @@ test("holdfast disaster: the peers are asked → only those that do not respond 
   ] as const)
     assert.match((await disasterWith(answer, directory)).stdout, says);
 });
+
+test("holdfast disaster: nothing answers on the default directory → says only what its lock shows", async (t) => {
+  const directory = temporary(t);
+  const errorAt = async (path: string): Promise<string> => {
+    let text = "";
+    const print = (more: string): void => void (text += more);
+    const env = { ETCD_DATA_DIR: path };
+    await runDisaster([], { stdout: print, stderr: print, isTerminal: false, env });
+    return text;
+  };
+  assert.match(await errorAt(directory), /nothing is running on/);
+  assert.match(await errorAt(`${directory}/missing`), /nothing is running on/);
+  writeFileSync(`${directory}/file`, "");
+  assert.match(await errorAt(`${directory}/file/data`), /cannot tell whether .*ENOTDIR/);
+  const lock = await lockDirectory(directory);
+  const locked = await errorAt(directory);
+  await lock.release();
+  assert.match(locked, /the process that uses \S+ does not answer/);
+});

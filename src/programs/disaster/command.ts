@@ -199,8 +199,22 @@ async function withRunning(
   }
   if (directories.length > 0) return undefined;
   throw new FlagError(
-    `nothing is running on ${directory}; give the data directory: holdfast disaster DATA-DIR`,
+    `${await whyUnanswered(directory)}; give the data directory: holdfast disaster DATA-DIR`,
   );
+}
+
+/** What the directory's lock says about why no agent or member has answered. */
+async function whyUnanswered(directory: string): Promise<string> {
+  try {
+    if (await hostDisk.exists(directory))
+      await (await takeLock({ directory, walDirectory: undefined })).release();
+    return `nothing is running on ${directory}`;
+  } catch (error) {
+    if (error instanceof DirectoryInUse)
+      return `the process that uses ${directory} does not answer this command, so stop it first`;
+    const { message } = explainFileError(error);
+    return `cannot tell whether anything is running on ${directory}: ${message}`;
+  }
 }
 
 /**
