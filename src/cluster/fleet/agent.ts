@@ -15,7 +15,6 @@ import {
   type ClusterRef,
   type DataStep,
   type DisasterPlan,
-  hasAddress,
   hasAgent,
   type HostFacts,
   type Hosts,
@@ -28,7 +27,7 @@ import {
   withoutForks,
 } from "#recovery";
 import type { Finding } from "#runbook";
-import { PeerDirectory, type SupervisedHost, Supervisor, waitForCallers } from "#supervisor";
+import { type PeerDirectory, type SupervisedHost, Supervisor, waitForCallers } from "#supervisor";
 import { decideHost, holdersAfter, type HostDecision } from "./host/decide.ts";
 import { HostMemory } from "./host/memory.ts";
 import { Neighbors } from "./host/neighbors.ts";
@@ -72,7 +71,6 @@ interface Running {
 }
 
 export class Agent {
-  /** The hosts without an agent. It also tells them about this host. */
   readonly directory: PeerDirectory;
   readonly #options: AgentOptions;
   readonly #boot: string;
@@ -116,23 +114,17 @@ export class Agent {
       peerUrls: settings.peerUrls,
       isAlwaysTls: settings.secretUse === "only",
       validMs,
-      fetch: (url, withLineage) => transport.report(url, withLineage),
-      peek: (url) => transport.peek(url),
+      transport: transport.facts,
+      mayContact: (url) => this.mayContact(url),
       clock,
       logger,
     });
     this.#memory = new HostMemory(options, this.#storage, this.#neighbors);
     const askedMs = (host: HostReport): number | undefined => this.#neighbors.askedMs(host);
     this.#observer = new Observer({ ...settings, clock, askedMs });
-    this.directory = new PeerDirectory({
-      run: this.#boot,
-      transport: options.facts,
-      mayAsk: (url) => this.#neighbors.mayAsk(url) && this.mayContact(url) && !this.#isAgentAt(url),
-      clock,
-      logger,
-    });
+    this.directory = this.#neighbors.directory;
     this.directory.local = {
-      report: () => this.report(),
+      report: (omitsLineage) => this.report(omitsLineage),
       isStranger: ({ incarnation }) => incarnation !== this.#cluster()?.incarnation,
       // The agent polls at every tick anyway.
       wake: undefined,
@@ -148,13 +140,10 @@ export class Agent {
       await this.#memory.open();
       await this.#readDirectory();
       await this.#memory.rememberIdentity(this.#stored);
-      for (const url of this.#memory.state.peerUrls) this.#neighbors.learn(url);
+      for (const url of this.#memory.state.peerUrls) this.directory.learn(url);
       // Poll before the member starts: its cluster may have been replaced while the host was down.
       await this.#poll();
       await this.#meetCallers();
-      // A host with no data or no saved peers polls a second time, to reach the hosts that it has
-      // just learned of from the first poll.
-      if (!this.#hasData || this.#memory.state.peerUrls.length === 0) await this.#poll();
       // Keep polling while a large store opens, because the fencing decision needs fresh reports.
       const polling = timers.every(settings.electionTimeoutMs / 2, () => void this.#poll());
       await this.#act().finally(() => polling.cancel());
@@ -170,11 +159,7 @@ export class Agent {
     await this.#exclusively(() => this.#stopMember());
   }
 
-  /**
-   * Builds this host's report. `from` is the caller's peer URL, which is remembered for polling.
-   */
-  report(from?: string, withLineage = true): HostReport {
-    if (from !== undefined) this.#neighbors.learn(from);
+  report(omitsLineage = false): HostReport {
     const { hostId: id, name, zone, version, peerUrls, bootstrapExpect } = this.#options.settings;
     const others = this.#neighbors.reports();
     const local = this.#running?.local;
@@ -198,7 +183,7 @@ export class Agent {
       ...(this.#orphanedWal !== undefined && { orphanedWal: this.#orphanedWal }),
       member: local?.report(all, this.#supervisor.isIncumbent),
       ...((this.#hasData || this.#orphanedWal !== undefined) &&
-        lineageFields(withLineage ? (local?.storedWrites ?? this.#storedWrites) : undefined)),
+        lineageFields(omitsLineage ? undefined : (local?.storedWrites ?? this.#storedWrites))),
       ...(this.#memory.state.replacedBy && { replacedBy: this.#memory.state.replacedBy }),
       ...(this.#isRemoved && { isRemoved: true }),
       pledge: this.#memory.state.pledge?.ticket,
@@ -241,7 +226,7 @@ export class Agent {
   }
 
   errorAt(url: string): string | undefined {
-    return this.#neighbors.errorAt(url);
+    return this.directory.errorAt(url);
   }
 
   overview(): Overview {
@@ -342,18 +327,14 @@ export class Agent {
   }
 
   async #poll(): Promise<void> {
-    const self = this.report(undefined, false);
+    const self = this.report(true);
     // The member of a replaced host is stopped, but its peers show whether that was undone.
     const urls = self.replacedBy ? (self.stored?.memberUrls ?? []) : memberUrlsOf(self);
-    const pollPlain = (): Promise<void> =>
-      this.directory.poll(self, { listed: this.#neighbors.servers(), former: [], isUrgent: true });
-    const plain = pollPlain();
-    const asked = this.#neighbors.servers();
     await this.#neighbors.poll(
+      self,
       [...this.#memory.listed(), ...urls.filter((url) => this.mayContact(url))],
       (other) => stateOf(self).name !== "empty" && !areInStep(self, other),
     );
-    await (this.#neighbors.servers().every((url) => asked.includes(url)) ? plain : pollPlain());
   }
 
   /**
@@ -366,12 +347,6 @@ export class Agent {
     if (!isNewHere || this.#neighbors.reports().length > 0) return;
     await waitForCallers(timers, settings.electionTimeoutMs);
     await this.#poll();
-    for (const { peerUrls } of this.directory.others().filter(hasAgent))
-      for (const url of peerUrls) this.#neighbors.learn(url);
-  }
-
-  #isAgentAt(url: string): boolean {
-    return this.#neighbors.reports().some(({ peerUrls }) => hasAddress(peerUrls, url));
   }
 
   #plainHosts(): HostFacts[] {

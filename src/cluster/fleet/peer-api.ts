@@ -7,13 +7,13 @@ import {
   type HttpStreamRequest,
   readAll,
 } from "#io";
-import { CHOICE } from "#recovery";
-import { parseAs } from "#schema";
-import { factsRoutes } from "#supervisor";
+import { CHOICE, hasAgent } from "#recovery";
+import { matches, parseAs } from "#schema";
+import { factsRoutes, type FactsTransport, httpFacts, NoFacts } from "#supervisor";
 import type { Agent } from "./agent.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
-import { type AgentSettings, type FleetTransport, NotAnAgent } from "./ports.ts";
-import { HOST_REPORT, type HostReport } from "./report.ts";
+import type { AgentSettings, FleetTransport } from "./ports.ts";
+import { HOST_REPORT } from "./report.ts";
 import type { FleetStatus } from "./status.ts";
 
 /** The header with the caller's peer URL. Requiring it blocks cross-origin browser requests. */
@@ -31,6 +31,17 @@ const ASK_LEADER = "x-holdfast-ask-leader";
 const BODY_BYTES_MAX = 512 * 1024;
 const COMMAND_TIMEOUT_MS = 5_000;
 const REFUSED = 422;
+const NO_REPORT = "the response is not an agent's report";
+/** Where agents up to 0.7.0 serve and fetch their facts. */
+const FORMER_FACTS_PATH = "/fleet/report";
+
+/** The server at a peer URL is not an agent: it is etcd, or a member that runs without one. */
+class NotAnAgent extends Error {
+  constructor(status: number) {
+    super(`the server there runs without an agent (status ${status})`);
+    this.name = "NotAnAgent";
+  }
+}
 
 /** Handles requests for the host's facts and below /fleet/, and passes all others to `others`. */
 export function peerRoutes(agent: Agent, others: HttpStreamHandler): HttpStreamHandler {
@@ -47,8 +58,10 @@ async function answer(agent: Agent, request: HttpStreamRequest): Promise<[number
     const body = await readAll(request.body, BODY_BYTES_MAX, COMMAND_TIMEOUT_MS);
     const from = request.headers[FROM];
     if (from === undefined) return [400, "this path is for agents; use the client URL"];
-    if (request.path === "/fleet/report")
-      return [200, agent.report(from, WITH_LINEAGE in request.headers)];
+    if (request.path === FORMER_FACTS_PATH) {
+      const omitsLineage = !(WITH_LINEAGE in request.headers);
+      return [200, agent.directory.answer({ from, omitsLineage })];
+    }
     if (request.path === "/fleet/status") {
       const asksLeader = ASK_LEADER in request.headers && agent.report().hasData;
       return [200, asksLeader ? await agent.status() : agent.overview().status()];
@@ -66,6 +79,13 @@ async function answer(agent: Agent, request: HttpStreamRequest): Promise<[number
   } catch (error) {
     return [error instanceof FleetRefusal ? REFUSED : 503, errorText(error)];
   }
+}
+
+/** A handler that turns an error of this kind into undefined, and throws any other. */
+function unless(kind: new (status: number) => Error): (error: unknown) => undefined {
+  return (error) => {
+    if (!(error instanceof kind)) throw error;
+  };
 }
 
 export function httpTransport(
@@ -95,16 +115,27 @@ export function httpTransport(
     if (response.status === 404 || body === undefined) throw new NotAnAgent(response.status);
     throw new Error(`status ${response.status}: ${json.trim().slice(0, 200)}`);
   };
-  const reportAt = async (url: string, headers: HttpHeaders): Promise<HostReport> => {
-    const report = parseAs(HOST_REPORT, await call(url, "/fleet/report", undefined, headers));
-    if (report === undefined) throw new Error("the response is not an agent's report");
-    return report;
+  const fetchFacts = httpFacts(http, electionTimeoutMs);
+  const fetchFormerFacts: FactsTransport = async (url, request) => {
+    // A host does not learn its own URL, so that stands for a caller that wants to stay unknown.
+    const headers = {
+      [FROM]: request.from ?? url,
+      ...(!request.omitsLineage && { [WITH_LINEAGE]: "true" }),
+    };
+    const json = await call(url, FORMER_FACTS_PATH, undefined, headers).catch(unless(NotAnAgent));
+    if (json === undefined) return undefined;
+    const facts = parseAs(HOST_REPORT, json);
+    if (facts === undefined) throw new Error(NO_REPORT);
+    return { facts, run: facts.boot };
   };
   return {
-    report: (url, withLineage) => reportAt(url, withLineage ? { [WITH_LINEAGE]: "true" } : {}),
-    // Put the target's URL in the caller header, so that the target does not learn this host's URL,
-    // whichever release it runs.
-    peek: (url) => reportAt(url, { [FROM]: url }),
+    facts: async (url, request) => {
+      const response = await fetchFacts(url, request).catch(unless(NoFacts));
+      if (response === undefined) return fetchFormerFacts(url, request);
+      if (hasAgent(response.facts) && !matches(HOST_REPORT, response.facts))
+        throw new Error(NO_REPORT);
+      return response;
+    },
     status: async (url, asksLeader) => {
       const headers = asksLeader ? { [ASK_LEADER]: "true" } : {};
       return JSON.parse(await call(url, "/fleet/status", undefined, headers)) as FleetStatus;

@@ -112,19 +112,10 @@ export interface MemberHost {
   fail(error: Error): void;
 }
 
-/** The server at a peer URL is not an agent: it is etcd, or a member that runs without one. */
-export class NotAnAgent extends Error {
-  constructor(status: number) {
-    super(`the server there runs without an agent (status ${status})`);
-    this.name = "NotAnAgent";
-  }
-}
-
 /** Calls to the agent at a peer URL. Each has a time limit. */
 export interface FleetTransport {
-  report(url: string, withLineage: boolean): Promise<HostReport>;
-  /** Like `report`, but the agent there does not learn of this host. */
-  peek(url: string): Promise<HostReport>;
+  /** Also reaches hosts without an agent. The facts of an agent are a `HostReport`. */
+  readonly facts: FactsTransport;
   /**
    * Fetches the fleet's status. With `asksLeader`, the member at `url` returns the status as its
    * leader sees it.
@@ -150,8 +141,6 @@ export interface AgentOptions {
   readonly settings: AgentSettings;
   readonly host: MemberHost;
   readonly transport: FleetTransport;
-  /** Reaches the hosts without an agent. */
-  readonly facts: FactsTransport;
   /** What --join resolves to at present. */
   readonly listings: () => readonly JoinTarget[];
   readonly disk: Disk;

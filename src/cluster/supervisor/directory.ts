@@ -1,16 +1,15 @@
 /**
- * Keeps the latest `HostFacts` of the other hosts, from which forks are detected. Facts are
- * fetched, never pushed. A host asks the members of its cluster, any stranger that calls it, and
- * the members of any other side that it finds, so that the hosts of both sides all see each other.
- *
- * A response is used only if the URL that it came from is among the peer URLs that it reports.
+ * How a host, with or without an agent, learns about the others. It keeps their latest facts, which
+ * are fetched and never pushed. A host asks the members of its cluster, any stranger that calls it,
+ * and the members of any other side that it finds, so that the hosts of both sides see each other.
  */
 import { errorText, scaledTimeoutMs } from "#base";
-import { type Clock, type Logger, sleep, type Timers } from "#io";
+import { type Clock, sleep, type Timers } from "#io";
 import type { PeerCaller } from "#peer-api";
 import {
   areRivals,
   hasAddress,
+  hasAgent,
   type HostFacts,
   isAt,
   isSameCluster,
@@ -22,8 +21,10 @@ import {
  * The maximum number of non-member URLs to poll. At the limit, a new URL must wait until an old URL
  * is forgotten.
  */
-const LEARNED_MAX = 32;
+const LEARNED_MAX = 64;
+/** A URL is forgotten when nothing has named it for this long. */
 const FORGET_MS = 600_000;
+const ERRORS_MAX = 8;
 /** A running cluster dials its members' addresses every 100 ms. */
 const CALLERS_WAIT_MS = 300;
 
@@ -32,14 +33,30 @@ export async function waitForCallers(timers: Timers, electionTimeoutMs: number):
   await sleep(timers, scaledTimeoutMs(CALLERS_WAIT_MS, electionTimeoutMs));
 }
 
+interface FactsRequest {
+  /** This host's peer URL, if the other host is to poll it in return. */
+  readonly from?: string | undefined;
+  /** Whether the other host may leave out its lineage, which is most of its facts. */
+  readonly omitsLineage: boolean;
+}
+
 /**
- * Fetches the facts of the host at `url`, and asks it to poll `from` in return. Resolves to
- * undefined if etcd or an old release runs there. Rejects if nothing responds in time.
+ * Fetches the facts of the host at `url`. Resolves to undefined if etcd or an old release runs
+ * there. Rejects if nothing responds in time.
  */
 export type FactsTransport = (
   url: string,
-  from?: string,
+  request: FactsRequest,
 ) => Promise<{ readonly facts: HostFacts; readonly run: string | undefined } | undefined>;
+
+export interface Answer {
+  /** The last response at a URL. "server" is etcd or an old release. */
+  readonly found: HostFacts | "server" | undefined;
+  /** When that response was requested (monotonic clock). */
+  readonly askedMs: number;
+  /** The different ways in which requests have failed since, the latest last. */
+  readonly errors: readonly string[];
+}
 
 export interface DirectoryOptions {
   /** Random for each start, so that a host can tell its own response from a clone's. */
@@ -47,12 +64,13 @@ export interface DirectoryOptions {
   readonly transport: FactsTransport;
   /** Whether `self` may ask a URL that is not in `Round.listed`. */
   readonly mayAsk: (url: string, self: HostFacts) => boolean;
+  /** Called once for each way in which requests to a URL fail, until it responds again. */
+  readonly onError: (url: string, error: string) => void;
   readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 interface Local {
-  report(): HostFacts;
+  report(omitsLineage?: boolean): HostFacts;
   isStranger(caller: PeerCaller): boolean;
   /** Asks for the next polling round to start soon. */
   readonly wake: (() => void) | undefined;
@@ -67,6 +85,8 @@ interface Round {
   readonly former: readonly string[];
   /** Whether the other hosts are asked to poll this one in return. */
   readonly isUrgent: boolean;
+  /** Whether to ask for a host's lineage, given its last facts. By default, always. */
+  readonly needsLineage?: (last: HostFacts) => boolean;
 }
 
 export class PeerDirectory {
@@ -75,10 +95,7 @@ export class PeerDirectory {
   local: Local | undefined;
   readonly #options: DirectoryOptions;
   readonly #learnedAtMs = new Map<string, number>();
-  /** What responded to the last request at each URL. "server" is etcd or an old release. */
-  readonly #found = new Map<string, HostFacts | "server">();
-  /** Why the last request to a URL failed. */
-  readonly #errors = new Map<string, string>();
+  readonly #answers = new Map<string, Answer>();
   readonly #asking = new Map<string, Promise<void>>();
 
   constructor(options: DirectoryOptions) {
@@ -86,24 +103,39 @@ export class PeerDirectory {
     this.#options = options;
   }
 
+  get answers(): ReadonlyMap<string, Answer> {
+    return this.#answers;
+  }
+
+  /** The hosts that answered the last request, at one of the peer URLs that they report. */
   others(): HostFacts[] {
-    const hosts = [...this.#found.values()].filter((one) => one !== "server");
-    return [...new Map(hosts.map((host) => [host.peerUrls.join(), host])).values()];
+    const hosts = new Map<string, HostFacts>();
+    for (const [url, { found, errors }] of this.#answers)
+      if (errors.length === 0 && typeof found === "object" && isAt(found, [url]))
+        hosts.set(found.peerUrls.join(), found);
+    return [...hosts.values()];
   }
 
   /** The URLs at which etcd or an old release runs. */
   servers(): string[] {
-    return [...this.#found].flatMap(([url, found]) => (found === "server" ? url : []));
+    return [...this.#answers].flatMap(([url, { found, errors }]) =>
+      found === "server" && errors.length === 0 ? url : [],
+    );
+  }
+
+  /** The URLs that callers and other hosts have named. */
+  learned(): Iterable<string> {
+    return this.#learnedAtMs.keys();
   }
 
   errorAt(url: string): string | undefined {
-    return this.#errors.get(url);
+    return this.#answers.get(url)?.errors.at(-1);
   }
 
-  /** This host's facts, for a caller that may want to be polled back at `from`. */
-  answer(from: string | undefined): HostFacts | undefined {
+  /** This host's facts, for another host. */
+  answer({ from, omitsLineage }: FactsRequest): HostFacts | undefined {
     if (this.local !== undefined) this.learn(from);
-    return this.local?.report();
+    return this.local?.report(omitsLineage);
   }
 
   /** Takes note of the sender of a Raft request. */
@@ -119,55 +151,72 @@ export class PeerDirectory {
   }
 
   /** Fetches the other hosts' facts. Never rejects. */
-  async poll(self: HostFacts, { listed, former, isUrgent }: Round): Promise<void> {
+  async poll(self: HostFacts, round: Round): Promise<void> {
     const { clock, mayAsk } = this.#options;
+    const { listed, former, isUrgent, needsLineage = () => true } = round;
     for (const [url, atMs] of this.#learnedAtMs)
       if (clock.monotonicMs() - atMs > FORGET_MS) this.#learnedAtMs.delete(url);
-    const beyond = (asked: readonly string[], urls: Iterable<string>): string[] =>
-      [...urls].filter((url) => !hasAddress(asked, url) && mayAsk(url, self));
-    const known = [...listed, ...beyond(listed, this.#learnedAtMs.keys())];
-    const urls = [...known, ...beyond(known, former)].filter((url) => !isAt(self, [url]));
-    for (const byUrl of [this.#found, this.#errors])
-      for (const url of byUrl.keys()) if (!urls.includes(url)) byUrl.delete(url);
+    const isOther = (url: string): boolean => !isAt(self, [url]);
+    const learned = (): string[] =>
+      [...this.learned()].filter((url) => isOther(url) && mayAsk(url, self));
+    const known = new Set([...listed.filter(isOther), ...learned()]);
+    const left = former.filter(
+      (url) => isOther(url) && !hasAddress([...known], url) && mayAsk(url, self),
+    );
+    for (const url of this.#answers.keys())
+      if (!known.has(url) && !left.includes(url)) this.#answers.delete(url);
+    const ask = (url: string, isKnown: boolean, isMutual: boolean): Promise<void> => {
+      const { found, errors } = this.#answers.get(url) ?? {};
+      const omitsLineage = typeof found === "object" && !errors?.length && !needsLineage(found);
+      const from = isMutual ? self.peerUrls[0] : undefined;
+      const asking =
+        this.#asking.get(url) ??
+        this.#ask(self, url, isKnown, { from, omitsLineage }).finally(() =>
+          this.#asking.delete(url),
+        );
+      this.#asking.set(url, asking);
+      return asking;
+    };
     // A host in `former` is never asked to poll this one, or it would learn that its cluster has
     // been replaced. If that cluster no longer dials this host, it has removed this member.
-    const from = isUrgent ? self.peerUrls[0] : undefined;
-    await Promise.all(urls.map((url) => this.#ask(self, url, known.includes(url), from)));
-    const met = beyond(urls, this.#learnedAtMs.keys()).filter((url) => !isAt(self, [url]));
-    await Promise.all(met.map((url) => this.#ask(self, url, true, self.peerUrls[0])));
+    await Promise.all([
+      ...Array.from(known, (url) => ask(url, true, isUrgent)),
+      ...left.map((url) => ask(url, false, false)),
+    ]);
+    const met = learned().filter((url) => !known.has(url) && !hasAddress(left, url));
+    await Promise.all(met.map((url) => ask(url, true, true)));
   }
 
   /** Whether `url` leads to this host itself, and not to a clone. Rejects if nothing responds. */
   async leadsHere(url: string): Promise<boolean> {
-    return (await this.#options.transport(url))?.run === this.run;
+    return (await this.#options.transport(url, { omitsLineage: true }))?.run === this.run;
   }
 
-  #ask(self: HostFacts, url: string, isKnown: boolean, from: string | undefined): Promise<void> {
-    const { transport, logger } = this.#options;
-    const ask = async (): Promise<HostFacts | "server" | undefined> => {
-      const { facts } = (await transport(url, isKnown ? from : undefined)) ?? {};
-      this.#errors.delete(url);
-      if (facts === undefined) return isKnown ? "server" : undefined;
-      if (!isAt(facts, [url]) || !(isKnown || succeedOneCluster(self, facts))) return undefined;
-      // The other side's leader may be on a host that this side has never known.
-      if (!isSameCluster(self.cluster, facts.cluster) && areRivals(self, facts))
-        for (const one of memberUrlsOf(facts)) this.learn(one);
-      return facts;
-    };
-    const asking =
-      this.#asking.get(url) ??
-      ask()
-        .catch((error: unknown) => {
-          this.#errors.set(url, errorText(error));
-          logger.debug("cannot compare data with a peer", { url, error: errorText(error) });
-          return undefined;
-        })
-        .then((found) => {
-          this.#asking.delete(url);
-          if (found === undefined) this.#found.delete(url);
-          else this.#found.set(url, found);
-        });
-    this.#asking.set(url, asking);
-    return asking;
+  async #ask(self: HostFacts, url: string, isKnown: boolean, request: FactsRequest): Promise<void> {
+    const { transport, clock, onError } = this.#options;
+    const askedMs = clock.monotonicMs();
+    try {
+      const { facts } = (await transport(url, request)) ?? {};
+      const counts = isKnown || (facts !== undefined && succeedOneCluster(self, facts));
+      const found = counts ? (facts ?? "server") : undefined;
+      this.#answers.set(url, { found, askedMs, errors: [] });
+      if (typeof found === "object" && isAt(found, [url])) this.#meetSideOf(self, found);
+    } catch (failure) {
+      const error = errorText(failure);
+      const last = this.#answers.get(url) ?? { found: undefined, askedMs, errors: [] };
+      const others = last.errors.filter((one) => one !== error);
+      this.#answers.set(url, { ...last, errors: [...others, error].slice(-ERRORS_MAX) });
+      if (others.length === last.errors.length) onError(url, error);
+    }
+  }
+
+  /**
+   * The other side's leader may be on a host that this side has never known. Agents tell each other
+   * which hosts they reach instead, because the member list of a copy names its original's hosts.
+   */
+  #meetSideOf(self: HostFacts, other: HostFacts): void {
+    if (hasAgent(self) && hasAgent(other)) return;
+    if (isSameCluster(self.cluster, other.cluster) || !areRivals(self, other)) return;
+    for (const url of memberUrlsOf(other)) if (this.#options.mayAsk(url, self)) this.learn(url);
   }
 }

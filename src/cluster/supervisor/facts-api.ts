@@ -11,15 +11,26 @@ const TARGET = "/members/facts";
  * Requiring it keeps web pages from making the request.
  */
 const FROM = "x-holdfast-facts-from";
+/** A request header that lets the host leave out its lineage. */
+const BRIEF = "x-holdfast-facts-brief";
 /** A response header with the directory's `run`. */
 const RUN = "x-holdfast-run";
 const BODY_BYTES_MAX = 512 * 1024;
+
+/** A server responded, but not with facts. An agent up to 0.7.0 does so while it runs no member. */
+export class NoFacts extends Error {
+  constructor(status: number) {
+    super(`the response, with status ${status}, has no facts`);
+    this.name = "NoFacts";
+  }
+}
 
 /** Answers requests for the host's facts, and shows the directory who else calls. */
 export function factsRoutes(directory: PeerDirectory, next: HttpStreamHandler): HttpStreamHandler {
   return (request, response) => {
     const from = request.path === TARGET ? request.headers[FROM] : undefined;
-    const facts = from === undefined ? undefined : directory.answer(from);
+    const omitsLineage = BRIEF in request.headers;
+    const facts = from === undefined ? undefined : directory.answer({ from, omitsLineage });
     if (facts !== undefined) {
       const headers = { "content-type": "application/json", [RUN]: directory.run };
       return response.send(200, headers, JSON.stringify(facts));
@@ -31,19 +42,19 @@ export function factsRoutes(directory: PeerDirectory, next: HttpStreamHandler): 
 }
 
 export function httpFacts(http: HttpClient, timeoutMs: number): FactsTransport {
-  return async (url, from = "-") => {
+  return async (url, { from = "-", omitsLineage }) => {
     const { status, headers, body } = await http.request({
       method: "GET",
       url,
       target: TARGET,
-      headers: { [FROM]: from },
+      headers: { [FROM]: from, ...(omitsLineage && { [BRIEF]: "true" }) },
       connectTimeoutMs: timeoutMs,
       answerTimeoutMs: timeoutMs,
     });
     const json = (await readAll(body, BODY_BYTES_MAX, timeoutMs)).toString();
     if (status === 404) return undefined;
     const facts = status === 200 ? parseAs(HOST_FACTS, json) : undefined;
-    if (facts === undefined) throw new Error(`the response, with status ${status}, has no facts`);
+    if (facts === undefined) throw new NoFacts(status);
     return { facts, run: headers[RUN] };
   };
 }

@@ -1,5 +1,5 @@
-export { type FactsTransport, PeerDirectory, waitForCallers } from "./directory.ts";
-export { factsRoutes, httpFacts } from "./facts-api.ts";
+export { type Answer, type FactsTransport, PeerDirectory, waitForCallers } from "./directory.ts";
+export { factsRoutes, httpFacts, NoFacts } from "./facts-api.ts";
 export { PlainHost, type PlainHostOptions } from "./plain-host.ts";
 export { ReplacedFile } from "./replaced-file.ts";
 export { type SupervisedHost, Supervisor } from "./supervisor.ts";

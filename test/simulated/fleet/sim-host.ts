@@ -12,7 +12,6 @@ import type { Disk, LogFields, Logger } from "#io";
 import type { HostFacts } from "#recovery";
 import type { Finding } from "#runbook";
 import { type FactsTransport, MemberRemoved, type PeerDirectory } from "#supervisor";
-import { NotAnAgent } from "../../../src/cluster/fleet/ports.ts";
 import type { DisasterHost } from "../../../src/programs/server/recovery/serve-disaster.ts";
 import { JoinAddresses } from "../../../src/programs/server/agent/join-addresses.ts";
 import { SimulatedProcess } from "#fakes";
@@ -113,9 +112,9 @@ export class SimulatedHost {
     };
     this.#process = process;
     process.every(DIAL_MS, () => this.#dial());
-    const facts: FactsTransport = (url, from) =>
+    const facts: FactsTransport = (url, request) =>
       this.#reach(url, (other) => {
-        const facts = other.#directory?.answer(from);
+        const facts = other.#directory?.answer(request);
         return facts && { facts, run: other.#directory?.run };
       });
     if (!this.hasAgent) {
@@ -148,16 +147,13 @@ export class SimulatedHost {
         fail,
       },
       transport: {
-        report: (url, withLineage) =>
-          this.#call(url, (other) => other.report(this.node.peerUrls[0], withLineage)),
+        facts,
         choose: (url, choice) => this.#call(url, (other) => other.choose(choice)),
-        peek: (url) => this.#call(url, (other) => other.report()),
         status: (url, asksLeader) =>
           this.#call(url, (other) => (asksLeader ? other.status() : other.overview().status())),
         command: (url, command: FleetCommand) =>
           this.#call(url, (other) => other.command(command, false)),
       },
-      facts,
       listings: () => join.listings,
       disk,
       clock: process,
@@ -276,7 +272,7 @@ export class SimulatedHost {
 
   #call<T>(url: string, handle: (agent: Agent) => T | Promise<T>): Promise<T> {
     return this.#reach(url, ({ agent }) =>
-      agent ? handle(agent) : Promise.reject(new NotAnAgent(404)),
+      agent ? handle(agent) : Promise.reject(new Error("no agent runs there")),
     );
   }
 

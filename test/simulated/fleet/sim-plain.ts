@@ -61,8 +61,8 @@ export class PlainProcess {
       run: entropy.bytes(8).toString("hex"),
       transport: facts,
       mayAsk: () => true,
+      onError: () => undefined,
       clock: process,
-      logger,
     });
     this.directory = directory;
     const flags = { "force-new-cluster": false };

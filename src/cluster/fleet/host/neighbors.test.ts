@@ -8,15 +8,16 @@ import { Neighbors } from "./neighbors.ts";
 test("neighbors: a host's errors alternate → each is logged once until it has responded", async () => {
   const outcomes = ["timeout", "no route", "timeout", "no route", "", "timeout"];
   const logged: unknown[] = [];
-  const fetch = async () => {
+  const transport = async () => {
     const error = outcomes.shift();
     if (error) throw new Error(error);
-    return host("b", { neighbors: [] });
+    return { facts: host("b", { neighbors: [] }), run: "b" };
   };
   const neighbors = new Neighbors({
-    ...{ boot: "a", peerUrls: urlsOf("a"), validMs: 1_000, fetch, peek: fetch, clock: systemClock },
+    ...{ boot: "a", peerUrls: urlsOf("a"), validMs: 1_000, transport, clock: systemClock },
+    mayContact: () => true,
     logger: fakeLogger({ warn: (_, fields) => void logged.push(fields?.["error"]) }),
   });
-  while (outcomes.length > 0) await neighbors.poll(urlsOf("b"), () => false);
+  while (outcomes.length > 0) await neighbors.poll(host("a"), urlsOf("b"), () => false);
   assert.deepEqual(logged, ["timeout", "no route", "timeout"]);
 });

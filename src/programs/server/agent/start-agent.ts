@@ -17,7 +17,6 @@ import {
 } from "#host";
 import type { Logger, Timer } from "#io";
 import { findingText } from "#runbook";
-import { httpFacts } from "#supervisor";
 import type { ServerConfig } from "../config/config.ts";
 import { prepareAudit } from "../features/audit-log.ts";
 import { prepareV2 } from "../features/v2.ts";
@@ -85,7 +84,6 @@ export async function startAgent(
     settings,
     host,
     transport: httpTransport(peerPorts.http, settings),
-    facts: httpFacts(peerPorts.http, settings.electionTimeoutMs),
     listings: () => join.listings,
     disk: hostDisk,
     clock: systemClock,

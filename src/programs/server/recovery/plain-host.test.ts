@@ -65,13 +65,13 @@ test("directory: a stranger reports the address of another host → it does not 
   assert.equal((await poll(SELF)).length, 1);
 });
 
-test("directory: strangers name many URLs → 32 are asked, and none in plain text from a TLS host", async () => {
+test("directory: strangers name many URLs → 64 are asked, and none in plain text from a TLS host", async () => {
   const { poll, asked, callFrom } = setUp();
-  for (let count = 0; count < 40; count += 1) await callFrom(`http://x${count}:2380`);
+  for (let count = 0; count < 80; count += 1) await callFrom(`http://x${count}:2380`);
   await poll({ ...SELF, peerUrls: ["https://a:2380"] });
   assert.equal(asked.length, 0);
   await poll(SELF);
-  assert.equal(asked.length, 32);
+  assert.equal(asked.length, 64);
 });
 
 test("directory: a host is registered with TLS → it asks in plain text only if it listens and advertises so", async () => {
@@ -87,7 +87,7 @@ function recovered(name: string, members = name) {
   const host = successor(name, lineageOf("a:5"));
   const record = { ...host.member.record, formerUrls: ["http://a:2380", "http://b:2380"] };
   const member = { ...host.member, members: rows(members), record };
-  return { ...host, cluster: { id: name, incarnation: name }, member };
+  return { ...host, boot: undefined, cluster: { id: name, incarnation: name }, member };
 }
 
 test("directory: a former member was recovered too → it counts, and its new peers are asked", async () => {

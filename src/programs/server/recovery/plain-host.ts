@@ -18,8 +18,8 @@ export function openDirectory(http: HttpClient, config: Ports, logger: Logger): 
     // A host that uses only TLS must not trust a response in plain text. Its flags count too,
     // because a restore may have registered an https URL in a cluster without TLS.
     mayAsk: (url, self) => isTlsUrl(url) || offersPlainText || !self.peerUrls.every(isTlsUrl),
+    onError: (url, error) => logger.debug("cannot compare data with a peer", { url, error }),
     clock: systemClock,
-    logger,
   });
 }
 
