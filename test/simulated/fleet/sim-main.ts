@@ -8,6 +8,7 @@
  *   hardware     only crashes, partitions, moves, and wipes and rollbacks of one disk
  *   forks        a rollback, a copy or a recovery forks the timeline, and an operator chooses
  *   mistakes     an operator restores or recovers wrongly, with agents, without, and with both
+ *   mishaps      failures of hosts, links and disks, in the same three kinds of cluster
  *   incidents    one mishap, or planned work, as `holdfast health` reports it
  *   pause        a switchover without faults
  *   switchover   one fault at one step of a switchover
@@ -16,6 +17,7 @@
 import type { SimulatedCluster } from "../cluster/harness.ts";
 import { ForkingFleet } from "./sim-forks.ts";
 import { WatchedFleet } from "./sim-incidents.ts";
+import { UnluckyCluster } from "./sim-mishaps.ts";
 import { MistakenCluster } from "./sim-mistakes.ts";
 import { interruptSwitchover, loseSite, measureSwitchover } from "./sim-procedures.ts";
 import { TwoSites } from "./sim-sites.ts";
@@ -46,8 +48,8 @@ function begin(seed: number): [SimulatedCluster, Promise<void>] {
     const fleet = new ForkingFleet(seed);
     return [fleet.cluster, fleet.run().then(add)];
   }
-  if (kind === "mistakes") {
-    const world = new MistakenCluster(seed);
+  if (kind === "mistakes" || kind === "mishaps") {
+    const world = kind === "mistakes" ? new MistakenCluster(seed) : new UnluckyCluster(seed);
     return [world.cluster, world.run().then(add)];
   }
   if (kind === "incidents") {

@@ -15,11 +15,12 @@ const QUORUM_WAIT_MS = 15_000;
 const ANSWER_MS_MAX = 1_500;
 const SHOWN_LINE = /^ {2}(\w+)\b.* with (\d+) writes? that \w+ lacks\.$/gm;
 
-/** The `history-fork` findings of the hosts' agents. */
+/** The `history-fork` findings of the hosts' supervisors. */
 function forksOn(hosts: readonly SimulatedHost[]): string[] {
-  return hosts.flatMap(({ name, agent }) =>
-    (agent ? forkFindings(agent.hosts()) : []).map((one) => `${name}: ${JSON.stringify(one)}`),
-  );
+  return hosts.flatMap(({ name, agent, plain }) => {
+    const facts = (agent ?? plain?.host)?.hosts();
+    return (facts ? forkFindings(facts) : []).map((one) => `${name}: ${JSON.stringify(one)}`);
+  });
 }
 
 /** For a fleet that has only ever had one timeline. */
@@ -53,7 +54,7 @@ export class Operator {
     const { cluster, hosts } = this.#world;
     const { nowMs } = cluster;
     const [fork] = forksOn(hosts);
-    const hasLeader = hosts.some(({ agent }) => agent?.report().member?.leader !== undefined);
+    const hasLeader = hosts.some((host) => host.facts()?.member?.leader !== undefined);
     this.#forkSinceMs = fork === undefined ? undefined : (this.#forkSinceMs ?? nowMs);
     this.#leaderlessSinceMs = hasLeader ? undefined : (this.#leaderlessSinceMs ?? nowMs);
     if (nowMs - (this.#forkSinceMs ?? nowMs) >= FORK_WAIT_MS) {

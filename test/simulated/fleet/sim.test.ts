@@ -6,7 +6,9 @@ import { randomRuns } from "../../support/harness/long-suite.ts";
 import { run } from "../../support/harness/process.ts";
 import { MISHAPS } from "./sim-forks.ts";
 import { INCIDENTS } from "./sim-incidents.ts";
-import { KINDS, MISTAKES } from "./sim-mistakes.ts";
+import { ENDINGS } from "./sim-mishaps.ts";
+import { MISTAKES } from "./sim-mistakes.ts";
+import { KINDS } from "./sim-mixed.ts";
 import { STEPS } from "./sim-procedures.ts";
 import { FAULTS } from "./sim-world.ts";
 
@@ -49,6 +51,11 @@ test("fleet simulation: an operator's mistakes, with agents, without and with bo
   const outcomes = await simulate("mistakes", 0, randomRuns(pairs.length, 900));
   const seen = new Set(outcomes.map((outcome) => outcome.replace(/: \w+$/, "")));
   assert.deepEqual(seen, new Set(pairs));
+});
+
+test("fleet simulation: failures with agents, without and with both → no fence without a split, and one command ends a split", async () => {
+  const pairs = KINDS.flatMap((kind) => ENDINGS.map((ending) => `${kind}: ${ending}`));
+  assert.deepEqual(await simulate("mishaps", 0, randomRuns(pairs.length, 900)), pairs.sort());
 });
 
 test("fleet simulation: a switchover between sites 40 ms apart → writes pause for less than a second", async (t) => {
