@@ -1,6 +1,6 @@
 /** Reports a fork to `holdfast health`. Pure. */
-import { coverage, forkSides } from "#lineage";
-import { diagnose, type Finding } from "#runbook";
+import { coverage, forkSides, type Lineage } from "#lineage";
+import { diagnose, type Finding, type Place } from "#runbook";
 import type { HostFacts, Hosts } from "./facts.ts";
 import { areRelated, hasOwnWrites, writesToPreserve } from "./forks.ts";
 import { isLeader, isSameCluster, leaderAmong, withReplacedStopped } from "./hosts.ts";
@@ -21,13 +21,32 @@ function mayBeOutdated({ member, lineage }: HostFacts, host: HostFacts): boolean
   );
 }
 
+interface Holder {
+  readonly name: string;
+  readonly lineage: Lineage;
+}
+
+/**
+ * The finding of a member that has met `peers` on another timeline in Raft. The hosts' facts also
+ * tell who serves and why, but members up to 0.6.0 serve none.
+ */
+export function metForkFinding(
+  own: Holder,
+  peers: readonly Holder[],
+  hosts: Hosts | undefined,
+  place: Place | undefined,
+): Finding {
+  const [finding] = hosts === undefined ? [] : forkFindings(hosts, place);
+  return finding ?? diagnose("history-fork", { name: "", place, ...forkSides(own, peers) });
+}
+
 /**
  * Returns the fork findings of this host, `hosts[0]`. If it is a leader, it reports the hosts with
  * writes that it lacks. If it has no leader, it reports the leaders that lack some of its writes,
  * because it may be the only endpoint that an operator queries. If no host is a leader, it reports
  * the hosts from which it has forked.
  */
-export function forkFindings(hosts: Hosts): Finding[] {
+export function forkFindings(hosts: Hosts, place?: Place): Finding[] {
   const [self, ...others] = withReplacedStopped(hosts);
   const lacks = (leader: HostFacts, host: HostFacts): boolean =>
     isLeader(leader) &&
@@ -63,6 +82,7 @@ export function forkFindings(hosts: Hosts): Finding[] {
   return [
     diagnose("history-fork", {
       name: "",
+      place,
       ours: {
         ...sides.ours,
         hosts: namesWith([self]),

@@ -31,7 +31,7 @@ export {
   SUCCESSION_FIELDS,
 } from "./facts.ts";
 export { Fence } from "./fence.ts";
-export { forkFindings } from "./findings.ts";
+export { forkFindings, metForkFinding } from "./findings.ts";
 export { areInStep, areRivals, lineageFields, withoutForks } from "./forks.ts";
 export {
   hasAddress,

@@ -33,6 +33,7 @@ function setUp() {
     fleet: {
       fence: (reason) => void (state.isFenced = reason !== undefined),
       isFenced: () => state.isFenced,
+      showHosts: () => undefined,
     },
   });
   return { supervisor, state, time };

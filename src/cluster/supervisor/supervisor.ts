@@ -80,12 +80,14 @@ export class Supervisor {
       }
     });
     this.#running = { member, fence: new Fence(this.#options.electionTimeoutMs), stopWatching };
+    member.fleet.showHosts(() => this.#host.hosts());
     this.review();
   }
 
   /** Call it before the member closes. The member stays fenced if it is. */
   detach(): void {
     this.#running?.stopWatching();
+    this.#running?.member.fleet.showHosts(undefined);
     this.#running = undefined;
   }
 

@@ -9,7 +9,7 @@ import { hostMoves } from "./agents.ts";
 import { holds, isOneCluster, isPrefix } from "./log.ts";
 import { isBeyondComparison, checkLeaving, checkStop, removedBy } from "./promises.ts";
 import { isRunning, lists, quorumOf, type Sight } from "./raft.ts";
-import { idOf, lineageOn, peerReport, TOKEN } from "./reports.ts";
+import { hostReports, idOf, lineageOn, peerReport, TOKEN } from "./reports.ts";
 import { changed, emptied, type Holder, type Move } from "./world.ts";
 
 /** The running members of its cluster that `host` dials, or is dialed by. */
@@ -79,7 +79,7 @@ export function reportsFork(sight: Sight, host: Holder): boolean {
   for (const peer of peersOf(sight, host))
     if (admits(monitor, peer) && !takesEntries(host, peer))
       monitor.met(idOf(peer.data.id), lineageOn(peer)!);
-  return monitor.finding() !== undefined;
+  return monitor.finding(() => hostReports(sight, host)) !== undefined;
 }
 
 export function memberMoves(sight: Sight, host: Holder): Move[] {

@@ -2,9 +2,10 @@
 import { replacedIds } from "#alarm";
 import { formatId } from "#datadir";
 import type { Clock } from "#io";
-import { coverage, forkSides, type Lineage, parseLineage } from "#lineage";
+import { coverage, type Lineage, parseLineage } from "#lineage";
 import type { PeerCaller } from "#peer-api";
-import { diagnose, type Finding, type Place } from "#runbook";
+import { type Hosts, metForkFinding } from "#recovery";
+import type { Finding, Place } from "#runbook";
 import type { MemberSettings } from "../common/settings.ts";
 import type { OwnWrites } from "../log/own-writes.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
@@ -86,7 +87,7 @@ export class ForkMonitor {
    * The `history-fork` finding, if any. In a fleet the agents report forks instead, because they
    * also see hosts whose member is not running.
    */
-  finding(): Finding | undefined {
+  finding(hosts?: () => Hosts): Finding | undefined {
     const { name, place, writes, raft, settings, clock } = this.#options;
     if (this.#peers.size === 0 || place?.isFleet === true) return undefined;
     const sinceMs = clock.monotonicMs() - SILENT_TIMEOUTS * settings.electionTimeoutMs;
@@ -96,7 +97,6 @@ export class ForkMonitor {
     // lags.
     const peers = [...this.#peers.values()].filter(({ isForked }) => isForked || raft.isLeader);
     if (peers.length === 0) return undefined;
-    const sides = forkSides({ name, lineage: writes.applied }, peers);
-    return diagnose("history-fork", { name: "", place, ...sides });
+    return metForkFinding({ name, lineage: writes.applied }, peers, hosts?.(), place);
   }
 }

@@ -13,6 +13,7 @@ import {
 import { type Permit, permitToDiscard } from "#lineage";
 import type { PeerCaller } from "#peer-api";
 import { type Evidence, NONE } from "#raft";
+import type { Hosts } from "#recovery";
 import type { Entry, Message } from "#wire";
 import type { MemberFault } from "../common/types.ts";
 import type { OwnWrites } from "../log/own-writes.ts";
@@ -47,6 +48,8 @@ export class Repair {
    * split cluster is serving clients.
    */
   fenceReason: string | undefined;
+  /** The facts of all hosts, while a supervisor watches this member. */
+  hosts: (() => Hosts) | undefined;
   readonly #options: RepairOptions;
   readonly #rollback: RollbackRecovery;
   readonly #incarnations: IncarnationMonitor;
@@ -89,7 +92,7 @@ export class Repair {
     this.#diagnosis = new SelfDiagnosis({
       ...options,
       filter,
-      forks,
+      forks: { finding: () => forks.finding(this.hosts) },
       rollback,
       incarnations,
       fenceReason: () => this.fenceReason,

@@ -1,5 +1,6 @@
 /** What the fleet agent (`holdfast agent`, which manages membership) may do with its member. */
 import { type ApplyResponse, STORED_FEATURES } from "#apply";
+import type { Hosts } from "#recovery";
 import { AlarmAction, AlarmType, type MemberAttributes } from "#wire";
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
@@ -31,6 +32,8 @@ export interface FleetAccess {
   /** Fences the member: it refuses clients but stays in Raft. Pass undefined to lift the fence. */
   fence(reason: string | undefined): void;
   isFenced(): boolean;
+  /** Lets the member describe a fork from the facts of all hosts, as its supervisor does. */
+  showHosts(hosts: (() => Hosts) | undefined): void;
   /**
    * Whether the member has lost contact with its leader. The serving state does not show this while
    * the member is catching up or fenced.
@@ -91,6 +94,7 @@ export function openFleet(
     beganWithRestore: () => core.origin() === "restored",
     fence: (reason) => void (core.repair.fenceReason = reason),
     isFenced: () => core.repair.fenceReason !== undefined,
+    showHosts: (hosts) => void (core.repair.hosts = hosts),
     isCutOff: () => raft.isCutOff,
     isConnected: (id) => network.connectedSinceMs(id) !== undefined,
     redirect: (id, peerUrls) => network.update(id, peerUrls),
