@@ -76,5 +76,5 @@ export {
   rowAt,
 } from "./start/reports.ts";
 export type { BootstrapMember, JoinMode, StartMode } from "./start/start-mode.ts";
-export { type DataStep, dataStep } from "./step.ts";
+export { assertAllowed, type DataStep, dataStep } from "./step.ts";
 export { givesWayTo, successorOf } from "./succession.ts";

@@ -3,8 +3,9 @@
  * with and without an agent. Without one, nothing runs on the host while its member is stopped, so
  * the member is only ever fenced or restarted. Pure.
  */
+import { assert } from "#base";
 import type { Hosts } from "./facts.ts";
-import { hasAgent } from "./hosts.ts";
+import { hasAgent, isSameCluster } from "./hosts.ts";
 import { isUnlisted, seatOf } from "./seats.ts";
 import { type DataVerdict, verdictOn } from "./verdict.ts";
 
@@ -29,5 +30,22 @@ export function dataStep(hosts: Hosts, isInRepair = false): DataStep {
       return verdict.successor && seatOf(self, verdict.successor) ? verdict : NONE;
     default:
       return verdict;
+  }
+}
+
+/** Asserts the invariants of a step that is about to be carried out. */
+export function assertAllowed(step: DataStep, [self, ...others]: Hosts): void {
+  if (step.kind === "leave") {
+    assert(
+      step.reason !== "disaster" || self.replacedBy !== undefined,
+      "a host stops serving before it leaves for another timeline",
+    );
+  }
+  if (step.kind === "set-replaced" && step.by !== undefined) {
+    const successors = others.filter(({ cluster }) => isSameCluster(cluster, step.by));
+    assert(
+      successors.some(({ member, replacedBy }) => member && replacedBy === undefined),
+      "a host gives way only to a side that runs",
+    );
   }
 }

@@ -11,13 +11,13 @@ import { assert, AssertionError, errorText, toError } from "#base";
 import { type Clock, type Logger, type Timers, waitAtMost } from "#io";
 import { promised, type RaftMember } from "#member";
 import {
+  assertAllowed,
   type ClusterRef,
   type DataStep,
   dataStep,
   Fence,
   forkFindings,
   type Hosts,
-  isSameCluster,
   nextSeatStep,
   parseId,
   type SeatStep,
@@ -107,6 +107,7 @@ export class Supervisor {
   /** Carries out the step that `review` has just returned. Calls must not overlap. */
   async carryOut(step: DataStep): Promise<void> {
     const host = this.#host;
+    assertAllowed(step, host.hosts());
     switch (step.kind) {
       case "none":
       case "wait":
@@ -124,10 +125,6 @@ export class Supervisor {
       case "set-replaced":
         return this.#setReplaced(step.by);
       case "leave":
-        assert(
-          step.reason !== "disaster" || host.hosts()[0].replacedBy !== undefined,
-          "a host stops serving before it leaves for another timeline",
-        );
         return host.leave(step);
     }
   }
@@ -158,14 +155,8 @@ export class Supervisor {
     const { logger } = this.#options;
     if (by === undefined) logger.warn("this host's data is no longer replaced; using it again");
     else {
-      const [self, ...others] = this.#host.hosts();
-      const successors = others.filter(({ cluster }) => isSameCluster(cluster, by));
-      assert(
-        successors.some(({ member, replacedBy }) => member && replacedBy === undefined),
-        "a host gives way only to a side that runs",
-      );
       logger.warn("another timeline replaces this host's data; no longer serving clients", {
-        "cluster-id": self.cluster?.id,
+        "cluster-id": this.#host.hosts()[0].cluster?.id,
         "replaced-by": by.id,
       });
     }

@@ -1,6 +1,7 @@
 /** Applies the steps that the shipped `dataStep` and `decideHost` choose to a host of the model. */
 import { permitWithoutData } from "#lineage";
 import {
+  assertAllowed,
   type DataStep,
   dataStep,
   hasAgent,
@@ -34,6 +35,7 @@ type HostStep = DataStep | HostDecision;
 function shippedStep({ hasAgent: isAgent, bootstrapVote, data }: Host, reports: Reports): HostStep {
   const [self, ...others] = reports;
   const step = dataStep(isAgent ? reports : withSeat(reports));
+  assertAllowed(step, reports);
   if (step.kind !== "run") return step;
   // The model stops a member that is replaced. Without an agent, the real one is only fenced.
   if (!isAgent) return data?.state === "stopped" ? { kind: "resume" } : step;
