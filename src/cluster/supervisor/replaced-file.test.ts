@@ -31,3 +31,10 @@ test("ReplacedFile: --force-new-cluster → the record stays until the started m
   await forced.save();
   assert.equal((await open()).by, undefined);
 });
+
+test("ReplacedFile: the disk fails to read it → the error is named, and nobody is told to remove the file", async () => {
+  const { disk, file, open } = await replacedMember();
+  await file.save();
+  disk.readFile = () => Promise.reject(Object.assign(new Error("EIO: i/o error"), { code: "EIO" }));
+  await assert.rejects(open(), /cannot be read \(EIO: i\/o error\); check the disk$/);
+});

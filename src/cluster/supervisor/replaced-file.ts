@@ -6,7 +6,7 @@ import {
   DataDirectoryError,
   isForceLeftOver,
   pathsOf,
-  readWhole,
+  readRequired,
   resumeRejoin,
   writeWhole,
 } from "#datadir";
@@ -38,7 +38,7 @@ export class ReplacedFile {
     const path = paths.replacedBy;
     // Finish any pending rejoin first, since it moves this file aside with the data.
     if (await disk.exists(path)) await resumeRejoin(disk, dataDirectory, walDirectory);
-    const file = new ReplacedFile(disk, path, (await readWhole(disk, path))?.toString() ?? "{}");
+    const file = new ReplacedFile(disk, path, (await readRequired(disk, path))?.toString() ?? "{}");
     // --force-new-cluster is a newer decision to keep this member's data, so it overrides the file.
     // If the start is refused, the file stays unchanged.
     if (flags["force-new-cluster"] && !(await isForceLeftOver(disk, paths))) return file;

@@ -37,7 +37,7 @@ import {
   type RecoveryPaths,
   recoveryPaths,
   Replay,
-  readWhole,
+  readRequired,
   recordFormat,
   ancestorsIn,
   writeAncestors,
@@ -189,7 +189,7 @@ async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promi
   const own = pathsOf(survivor.directory, survivor.walDirectory);
   await copyStores(disk, own, paths, onStep);
   for (const kept of ["compat", "revocations"] as const) {
-    const bytes = await readWhole(disk, own[kept]);
+    const bytes = await readRequired(disk, own[kept]);
     if (bytes !== undefined) await writeWhole(disk, paths[kept], bytes);
   }
   // An interrupted snapshot install leaves two stores. The WAL determines which is valid.

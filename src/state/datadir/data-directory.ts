@@ -163,3 +163,10 @@ function formatIn(bytes: Buffer): string | undefined {
   const text = unsealed(bytes) ?? bytes.toString("utf8").replace(/\n$/, "");
   return FORMAT_TEXT.test(text) ? text : undefined;
 }
+
+/** Like `readWhole`, but throws DataDirectoryError with the disk's error if the read fails. */
+export function readRequired(disk: Disk, path: string): Promise<Buffer | undefined> {
+  return readWhole(disk, path, (error) => {
+    throw new DataDirectoryError(`${path} cannot be read (${error}); check the disk`);
+  });
+}

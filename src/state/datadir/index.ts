@@ -6,6 +6,7 @@ export {
   isRestoreUnfinished,
   openDataDirectory,
   recordFormat,
+  readRequired,
 } from "./data-directory.ts";
 export { beginRenames } from "./etcd-guard.ts";
 export { finishInterrupted, isRecoveryInterrupted } from "./interrupted.ts";

@@ -3,7 +3,7 @@
  * member's flags.
  */
 import { resolve } from "node:path";
-import { pathsOf, readWhole, writeWhole } from "#datadir";
+import { pathsOf, readRequired, writeWhole } from "#datadir";
 import type { Disk } from "#io";
 import { isS3Url } from "#s3/location";
 import { boolean, type Infer, object, parseAs, string } from "#schema";
@@ -26,7 +26,7 @@ export async function readNotedLocation(
   disk: Disk,
   dataDirectory: string,
 ): Promise<NotedLocation | undefined> {
-  const content = await readWhole(disk, pathsOf(dataDirectory).backupLocation);
+  const content = await readRequired(disk, pathsOf(dataDirectory).backupLocation);
   if (content === undefined) return undefined;
   const noted = parseAs(NOTED_LOCATION, content.toString());
   if (noted === undefined) throw new Error(`${pathsOf(dataDirectory).backupLocation} is corrupt`);

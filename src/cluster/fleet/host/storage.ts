@@ -19,7 +19,7 @@ import {
   pathsOf,
   readPeers,
   readWalWrites,
-  readWhole,
+  readRequired,
   setLogAside,
   writeWhole,
 } from "#datadir";
@@ -60,7 +60,7 @@ const HOST_STATE = object({
 /** Reads agent.json. Undefined if no agent has used the directory. Throws DataDirectoryError. */
 async function readState(disk: Disk, dataDirectory: string): Promise<HostState | undefined> {
   const path = pathsOf(dataDirectory).agentState;
-  const bytes = await readWhole(disk, path);
+  const bytes = await readRequired(disk, path);
   if (bytes === undefined) return undefined;
   const state = parseAs(HOST_STATE, bytes.toString());
   if (state !== undefined) return state;
