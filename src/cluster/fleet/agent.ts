@@ -140,7 +140,7 @@ export class Agent {
       await this.#memory.open();
       await this.#readDirectory();
       await this.#memory.rememberIdentity(this.#stored);
-      for (const url of this.#memory.state.peerUrls) this.directory.learn(url);
+      for (const url of this.#memory.state.peerUrls) this.directory.learn(url, true);
       // Poll before the member starts: its cluster may have been replaced while the host was down.
       await this.#poll();
       await this.#meetCallers();

@@ -60,7 +60,7 @@ async function answer(agent: Agent, request: HttpStreamRequest): Promise<[number
     if (from === undefined) return [400, "this path is for agents; use the client URL"];
     if (request.path === FORMER_FACTS_PATH) {
       const omitsLineage = !(WITH_LINEAGE in request.headers);
-      return [200, agent.directory.answer({ from, omitsLineage })];
+      return [200, agent.directory.answer({ from, isFromAgent: true, omitsLineage })];
     }
     if (request.path === "/fleet/status") {
       const asksLeader = ASK_LEADER in request.headers && agent.report().hasData;

@@ -36,6 +36,8 @@ export async function waitForCallers(timers: Timers, electionTimeoutMs: number):
 interface FactsRequest {
   /** This host's peer URL, if the other host is to poll it in return. */
   readonly from?: string | undefined;
+  /** Whether the host at `from` has an agent. */
+  readonly isFromAgent?: boolean;
   /** Whether the other host may leave out its lineage, which is most of its facts. */
   readonly omitsLineage: boolean;
 }
@@ -94,7 +96,7 @@ export class PeerDirectory {
   /** Access to this host. Undefined while it has no facts to serve. */
   local: Local | undefined;
   readonly #options: DirectoryOptions;
-  readonly #learnedAtMs = new Map<string, number>();
+  readonly #learned = new Map<string, { readonly atMs: number; readonly isAgent: boolean }>();
   readonly #answers = new Map<string, Answer>();
   readonly #asking = new Map<string, Promise<void>>();
 
@@ -123,9 +125,9 @@ export class PeerDirectory {
     );
   }
 
-  /** The URLs that callers and other hosts have named. */
-  learned(): Iterable<string> {
-    return this.#learnedAtMs.keys();
+  /** The learned URLs at which an agent was said to run. */
+  agentUrls(): string[] {
+    return [...this.#learned].flatMap(([url, { isAgent }]) => (isAgent ? url : []));
   }
 
   errorAt(url: string): string | undefined {
@@ -133,8 +135,8 @@ export class PeerDirectory {
   }
 
   /** This host's facts, for another host. */
-  answer({ from, omitsLineage }: FactsRequest): HostFacts | undefined {
-    if (this.local !== undefined) this.learn(from);
+  answer({ from, isFromAgent, omitsLineage }: FactsRequest): HostFacts | undefined {
+    if (this.local !== undefined) this.learn(from, isFromAgent);
     return this.local?.report(omitsLineage);
   }
 
@@ -143,10 +145,12 @@ export class PeerDirectory {
     if (this.local?.isStranger(caller) !== false) this.learn(caller.peerUrls[0]);
   }
 
-  learn(url = ""): void {
+  learn(url = "", isAgent = false): void {
     if (!url.includes("://")) return;
-    if (this.#learnedAtMs.has(url) || this.#learnedAtMs.size < LEARNED_MAX)
-      this.#learnedAtMs.set(url, this.#options.clock.monotonicMs());
+    const last = this.#learned.get(url);
+    const atMs = this.#options.clock.monotonicMs();
+    if (last !== undefined || this.#learned.size < LEARNED_MAX)
+      this.#learned.set(url, { atMs, isAgent: isAgent || last?.isAgent === true });
     this.local?.wake?.();
   }
 
@@ -154,11 +158,11 @@ export class PeerDirectory {
   async poll(self: HostFacts, round: Round): Promise<void> {
     const { clock, mayAsk } = this.#options;
     const { listed, former, isUrgent, needsLineage = () => true } = round;
-    for (const [url, atMs] of this.#learnedAtMs)
-      if (clock.monotonicMs() - atMs > FORGET_MS) this.#learnedAtMs.delete(url);
+    for (const [url, { atMs }] of this.#learned)
+      if (clock.monotonicMs() - atMs > FORGET_MS) this.#learned.delete(url);
     const isOther = (url: string): boolean => !isAt(self, [url]);
     const learned = (): string[] =>
-      [...this.learned()].filter((url) => isOther(url) && mayAsk(url, self));
+      [...this.#learned.keys()].filter((url) => isOther(url) && mayAsk(url, self));
     const known = new Set([...listed.filter(isOther), ...learned()]);
     const left = former.filter(
       (url) => isOther(url) && !hasAddress([...known], url) && mayAsk(url, self),
@@ -171,8 +175,8 @@ export class PeerDirectory {
       const from = isMutual ? self.peerUrls[0] : undefined;
       const asking =
         this.#asking.get(url) ??
-        this.#ask(self, url, isKnown, { from, omitsLineage }).finally(() =>
-          this.#asking.delete(url),
+        this.#ask(self, url, isKnown, { from, isFromAgent: hasAgent(self), omitsLineage }).finally(
+          () => this.#asking.delete(url),
         );
       this.#asking.set(url, asking);
       return asking;

@@ -11,6 +11,8 @@ const TARGET = "/members/facts";
  * Requiring it keeps web pages from making the request.
  */
 const FROM = "x-holdfast-facts-from";
+/** A request header that says that the caller has an agent. */
+const AGENT = "x-holdfast-facts-agent";
 /** A request header that lets the host leave out its lineage. */
 const BRIEF = "x-holdfast-facts-brief";
 /** A response header with the directory's `run`. */
@@ -29,8 +31,11 @@ export class NoFacts extends Error {
 export function factsRoutes(directory: PeerDirectory, next: HttpStreamHandler): HttpStreamHandler {
   return (request, response) => {
     const from = request.path === TARGET ? request.headers[FROM] : undefined;
-    const omitsLineage = BRIEF in request.headers;
-    const facts = from === undefined ? undefined : directory.answer({ from, omitsLineage });
+    const wishes = {
+      isFromAgent: AGENT in request.headers,
+      omitsLineage: BRIEF in request.headers,
+    };
+    const facts = from === undefined ? undefined : directory.answer({ from, ...wishes });
     if (facts !== undefined) {
       const headers = { "content-type": "application/json", [RUN]: directory.run };
       return response.send(200, headers, JSON.stringify(facts));
@@ -42,12 +47,16 @@ export function factsRoutes(directory: PeerDirectory, next: HttpStreamHandler): 
 }
 
 export function httpFacts(http: HttpClient, timeoutMs: number): FactsTransport {
-  return async (url, { from = "-", omitsLineage }) => {
+  return async (url, { from = "-", isFromAgent, omitsLineage }) => {
     const { status, headers, body } = await http.request({
       method: "GET",
       url,
       target: TARGET,
-      headers: { [FROM]: from, ...(omitsLineage && { [BRIEF]: "true" }) },
+      headers: {
+        [FROM]: from,
+        ...(isFromAgent && { [AGENT]: "true" }),
+        ...(omitsLineage && { [BRIEF]: "true" }),
+      },
       connectTimeoutMs: timeoutMs,
       answerTimeoutMs: timeoutMs,
     });

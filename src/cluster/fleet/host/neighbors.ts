@@ -19,7 +19,7 @@ export interface NeighborsOptions {
   readonly validMs: number;
   /** It must have checked that the facts of an agent are a `HostReport`. */
   readonly transport: FactsTransport;
-  /** Whether a URL may be used that neither --join nor a caller has named. */
+  /** Whether a URL may be used. unconfirmed.ts has the rule. */
   readonly mayContact: (url: string) => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -31,13 +31,13 @@ export class Neighbors {
   #listed: readonly string[] = [];
 
   constructor(options: NeighborsOptions) {
-    const { boot, mayContact, clock, logger } = options;
+    const { boot, mayContact, clock } = options;
     this.#options = options;
     this.directory = new PeerDirectory({
       run: boot,
       transport: (url, request) => this.#fetch(url, request),
       mayAsk: (url) => this.#mayAsk(url) && mayContact(url),
-      onError: (url, error) => logger.warn("cannot reach agent", { url, error }),
+      onError: (url, error) => this.#logFailure(url, error),
       clock,
     });
   }
@@ -71,10 +71,13 @@ export class Neighbors {
     return found;
   }
 
-  /** The peer URLs learned from callers and from the reports of other hosts. */
+  /**
+   * The peer URLs that agents have named. Other callers do not count: a copy without an agent calls
+   * under the URL of its original.
+   */
   known(): string[] {
     const named = this.reports().flatMap(({ peerUrls, servers }) => [...peerUrls, ...servers]);
-    return [...this.directory.learned(), ...named];
+    return [...this.directory.agentUrls(), ...named];
   }
 
   /** The latest report of each agent that still responds. */
@@ -100,12 +103,21 @@ export class Neighbors {
     });
   }
 
-  /** The URLs of --join and of the member list at which a server without an agent runs. */
+  /** The URLs at which an agent was expected, but a server without one answered. */
   servers(): string[] {
-    return [...new Set(this.#listed)].filter((url) => {
-      const { found, errors } = this.directory.answers.get(url) ?? {};
-      return errors?.length === 0 && (found === "server" || (found && !hasAgent(found)));
+    return this.#expected().filter((url) => {
+      const answer = this.directory.answers.get(url);
+      return answer?.errors.length === 0 && !isReport(answer.found);
     });
+  }
+
+  #expected(): string[] {
+    return [...new Set([...this.#listed, ...this.directory.agentUrls()])];
+  }
+
+  #logFailure(url: string, error: string): void {
+    const level = this.#expected().includes(url) ? "warn" : "debug";
+    this.#options.logger[level]("cannot reach agent", { url, error });
   }
 
   /** By each host's first peer URL, since a host may respond at several URLs. */
@@ -117,7 +129,8 @@ export class Neighbors {
       if (report === undefined || report.boot === this.#options.boot) continue;
       const [key = url] = report.peerUrls;
       // Ignore a host that is unreachable at its advertised URL: it could not take part in Raft.
-      if (!report.peerUrls.includes(url) && this.directory.errorAt(key) !== undefined) continue;
+      const there = report.peerUrls.includes(url) ? undefined : answers.get(key);
+      if (there !== undefined && (there.errors.length > 0 || !isReport(there.found))) continue;
       const { askedMs } = answer;
       if (askedMs >= (latest.get(key)?.askedMs ?? askedMs)) latest.set(key, { report, askedMs });
     }
@@ -141,6 +154,8 @@ export class Neighbors {
   async #fetch(...[url, request]: Parameters<FactsTransport>): ReturnType<FactsTransport> {
     const response = await this.#options.transport(url, request);
     const report = response?.facts;
+    if (!isReport(report) && !this.servers().includes(url) && this.#expected().includes(url))
+      this.#logFailure(url, "the server there runs without an agent");
     if (!isReport(report) || report.boot === this.#options.boot) return response;
     if (!report.peerUrls.every((other) => this.#mayAsk(other))) {
       throw new Error(
@@ -148,7 +163,7 @@ export class Neighbors {
       );
     }
     for (const other of [...report.peerUrls.slice(0, 1), ...report.neighbors])
-      if (this.#mayAsk(other)) this.directory.learn(other);
+      if (this.#mayAsk(other)) this.directory.learn(other, true);
     return response;
   }
 }
