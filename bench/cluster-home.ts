@@ -7,6 +7,14 @@ import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import {
+  awaitLeader,
+  initialCluster,
+  memberFlags,
+  startAll,
+  type TestCluster,
+  type TestMember,
+} from "../test/support/harness/cluster-interface.ts";
 import { freePort } from "../test/support/harness/ports.ts";
 import {
   decodeMessage,
@@ -40,7 +48,6 @@ const READY_SECONDS = 600;
 const READY_RETRY_MS = 50;
 const STATUS_MS = 500;
 const LEADER_MS_MAX = 30_000;
-const RETRY_MS = 10;
 /** The file system discards freed blocks in the background, after its journal has committed. */
 const DISCARD_MS = 500;
 /** Both servers run with etcd's default timeouts. */
@@ -54,7 +61,7 @@ export interface MemberStatus {
   readonly storeBytes: number;
 }
 
-export class BenchMember {
+export class BenchMember implements TestMember {
   readonly name: string;
   readonly clientPort: number;
   readonly peerPort: number;
@@ -75,6 +82,14 @@ export class BenchMember {
     this.#directory = place.directory;
     this.#program = program;
     this.#flags = flags;
+  }
+
+  get clientUrl(): string {
+    return urlOf(this.#program, this.clientPort);
+  }
+
+  get isRunning(): boolean {
+    return this.#running?.hasExited === false;
   }
 
   get peerUrl(): string {
@@ -98,15 +113,9 @@ export class BenchMember {
   /** Starts the process and returns at once. */
   launch(): RunningServer {
     this.#starts += 1;
-    const client = urlOf(this.#program, this.clientPort);
     const args = [
       ...this.#program.args,
-      `--name=${this.name}`,
-      `--data-dir=${this.dataDirectory}`,
-      `--listen-client-urls=${client}`,
-      `--advertise-client-urls=${client}`,
-      `--listen-peer-urls=${this.peerUrl}`,
-      `--initial-advertise-peer-urls=${this.peerUrl}`,
+      ...memberFlags(this, this.dataDirectory),
       ...TIMEOUTS,
       ...this.#flags,
     ];
@@ -182,7 +191,7 @@ export class BenchMember {
   }
 }
 
-export class ClusterHome {
+export class ClusterHome implements TestCluster<BenchMember> {
   readonly #program: ServerProgram;
   readonly #directory: string;
   readonly #flags: readonly string[];
@@ -228,7 +237,7 @@ export class ClusterHome {
     initial: readonly (readonly [string, string])[],
     state: "new" | "existing",
   ): BenchMember {
-    const cluster = initial.map(([name, url]) => `${name}=${url}`).join(",");
+    const cluster = initialCluster(initial.map(([name, peerUrl]) => ({ name, peerUrl })));
     return new BenchMember(this.#program, place, [
       `--initial-cluster=${cluster}`,
       `--initial-cluster-state=${state}`,
@@ -254,8 +263,7 @@ export class ClusterHome {
   }
 
   async start(): Promise<void> {
-    for (const member of this.#members) member.launch();
-    await Promise.all(this.#members.map((member) => member.ready()));
+    await startAll(this.#members);
   }
 
   async restart(): Promise<void> {
@@ -263,19 +271,8 @@ export class ClusterHome {
     await this.start();
   }
 
-  async leader(): Promise<BenchMember> {
-    const giveUpAt = performance.now() + LEADER_MS_MAX;
-    while (performance.now() < giveUpAt) {
-      const found = await Promise.all(this.#members.map((member) => member.status()));
-      const newest = found.reduce((max, status) => {
-        return status !== undefined && status.term > max ? status.term : max;
-      }, 0n);
-      const at = found.findIndex((status) => status?.isLeader === true && status.term === newest);
-      const leader = this.#members[at];
-      if (leader !== undefined) return leader;
-      await pause(RETRY_MS);
-    }
-    throw new Error("the cluster has no leader");
+  leader(): Promise<BenchMember> {
+    return awaitLeader(this, (member) => member.status());
   }
 
   /** Adds a learner with an empty disk to the cluster, without starting it or listing it here. */

@@ -8,6 +8,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { initialCluster, memberFlags } from "../test/support/harness/cluster-interface.ts";
 import { freePort } from "../test/support/harness/ports.ts";
 import { QUOTA_BYTES } from "./cases.ts";
 
@@ -73,6 +74,7 @@ export interface RunningServer {
   readonly port: number;
   /** `process.hrtime.bigint()` right before the process was started. */
   readonly startedNs: bigint;
+  readonly hasExited: boolean;
   /** Rejects with the tail of the server's log if it exits unexpectedly. */
   readonly ended: Promise<never>;
   /** Sends SIGTERM, then SIGKILL after `limitMs`, and waits for the exit. */
@@ -133,15 +135,11 @@ export class ServerHome {
   }
 }
 
-function addressFlags(directory: string, client: string, peer: string): string[] {
+function addressFlags(directory: string, clientUrl: string, peerUrl: string): string[] {
+  const member = { name: "bench", clientUrl, peerUrl };
   return [
-    `--data-dir=${join(directory, "data")}`,
-    `--listen-client-urls=${client}`,
-    `--advertise-client-urls=${client}`,
-    `--listen-peer-urls=${peer}`,
-    `--initial-advertise-peer-urls=${peer}`,
-    "--name=bench",
-    `--initial-cluster=bench=${peer}`,
+    ...memberFlags(member, join(directory, "data")),
+    `--initial-cluster=${initialCluster([member])}`,
   ];
 }
 
@@ -183,7 +181,12 @@ export function startServer(
     child.kill("SIGKILL");
     await exited;
   };
-  return { pid: pid ?? 0, port, startedNs, ended, stop, kill };
+  return {
+    ...{ pid: pid ?? 0, port, startedNs, ended, stop, kill },
+    get hasExited() {
+      return !liveServers.has(child);
+    },
+  };
 }
 
 async function stopProcess(

@@ -13,7 +13,7 @@ const WRITE_PERIOD_MS = 200;
 const TTL_SECONDS = 10;
 const DELIVERY_MS_MAX = 3_000;
 
-function clientOf(lab: Lab, { url }: LabMember): Client {
+function clientOf(lab: Lab, { clientUrl: url }: LabMember): Client {
   const flag = (name: string) =>
     lab.clientFlags.find((one) => one.startsWith(`--${name}=`))?.slice(name.length + 3);
   const pem = (name: string) => readFileSync(flag(name)!);

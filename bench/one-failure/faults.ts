@@ -21,7 +21,7 @@ const MARK = "hello-hello";
 /** Short enough for a call to outlast the fault and an election. */
 const BRIEF_MS = 2_800;
 
-async function sh({ prefix }: LabMember, script: string): Promise<void> {
+async function sh({ place: { prefix } }: LabMember, script: string): Promise<void> {
   const { code, stderr } = await run("env", [...prefix, "sh", "-ec", script]);
   assert.equal(code, 0, `${script}: ${stderr}`);
 }
@@ -37,7 +37,7 @@ function drop(member: LabMember, rules: { input?: string; output?: string }): Pr
 /** Packets are dropped where they arrive, so that their sender sees no error. */
 async function sever(victim: LabMember, peers: readonly LabMember[], match = ""): Promise<void> {
   const from = (all: readonly LabMember[]) => ({
-    input: `ip saddr { ${all.map(({ peerHost }) => peerHost).join()} } ${match}`,
+    input: `ip saddr { ${all.map(({ place }) => place.peerHost).join()} } ${match}`,
   });
   const others = peers.filter((peer) => peer !== victim);
   await Promise.all([
@@ -48,7 +48,7 @@ async function sever(victim: LabMember, peers: readonly LabMember[], match = "")
 
 /** Refuses new connections to the member's client port, until `restoreLinks`. */
 export function refuseClients(member: LabMember): Promise<void> {
-  const rule = `iifname clients tcp dport ${member.clientPort} reject with tcp reset`;
+  const rule = `iifname clients tcp dport ${member.place.clientPort} reject with tcp reset`;
   return sh(
     member,
     `nft 'table ip fault { chain input { type filter hook input priority 0; ${rule}; }; }'`,
@@ -75,11 +75,11 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   link: { failedMax: 25, cause: async (victim, lab) => await sever(victim, [await lab.leader()]) },
   firewall: {
     failedMax: 25,
-    cause: (victim) => drop(victim, { input: `tcp dport ${victim.peerPort}` }),
+    cause: (victim) => drop(victim, { input: `tcp dport ${victim.place.peerPort}` }),
   },
   egress: {
     failedMax: 25,
-    cause: (victim) => drop(victim, { output: `tcp dport ${victim.peerPort}` }),
+    cause: (victim) => drop(victim, { output: `tcp dport ${victim.place.peerPort}` }),
   },
   loss: {
     failedMax: 25,
@@ -93,7 +93,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     delaysWatches: true,
     async cause(victim, lab) {
       const leader = await lab.leader();
-      victim.network.throttle(victim.peerHost, "2mbit");
+      victim.network.throttle(victim.place.peerHost, "2mbit");
       for (let count = 0; count < 4; count += 1) {
         await lab.ctl(leader, `put large${count}`, randomBytes(750_000).toString("base64"));
         await sleep(500);
@@ -136,7 +136,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     failedMax: 25,
     delaysWatches: true,
     async cause(_, lab) {
-      const input = `ip saddr { ${lab.members.map(({ peerHost }) => peerHost).join()} }`;
+      const input = `ip saddr { ${lab.members.map(({ place }) => place.peerHost).join()} }`;
       await Promise.all(lab.members.map((member) => drop(member, { input })));
       await sleep(BRIEF_MS);
       await restoreLinks(lab);
@@ -164,7 +164,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     async cause(victim, lab) {
       const leader = await lab.leader();
       const check = await startCrowd(lab, victim);
-      victim.network.throttle(victim.peerHost, "5mbit");
+      victim.network.throttle(victim.place.peerHost, "5mbit");
       await sever(victim, [leader]);
       await sleep(BRIEF_MS);
       await restoreLinks(lab);

@@ -1,6 +1,14 @@
 /** A cluster in which each member has a network namespace and a file system of its own. */
 import assert from "node:assert/strict";
 import { join, resolve } from "node:path";
+import {
+  awaitLeader,
+  initialCluster,
+  memberFlags,
+  startAll,
+  type TestCluster,
+  type TestMember,
+} from "../../test/support/harness/cluster-interface.ts";
 import { etcdBinaries } from "../../test/support/harness/etcd-binaries.ts";
 import { FrozenDisk } from "../../test/support/harness/frozen-disk.ts";
 import { NamespaceNetwork, type Place } from "../../test/support/harness/network.ts";
@@ -18,12 +26,66 @@ const METRICS_PORT = 22_381;
 const BUILD = "dist/program/main.js";
 const START_MS_MAX = 60_000;
 
-export interface LabMember extends Place {
-  readonly url: string;
-  readonly disk: FrozenDisk;
-  readonly command: readonly string[];
-  process: Background;
+export class LabMember implements TestMember {
+  readonly name: string;
+  readonly place: Place;
+  readonly clientUrl: string;
+  readonly peerUrl: string;
   readonly network: NamespaceNetwork;
+  readonly disk = FrozenDisk.make();
+  /** The program and its flags, apart from those that say where this member is. */
+  command: readonly string[] = [];
+  isRunning = false;
+  #process: Background | undefined;
+
+  constructor(name: string, scheme: string, place: Place, network: NamespaceNetwork) {
+    this.name = name;
+    this.place = place;
+    this.clientUrl = `${scheme}://${place.clientHost}:${place.clientPort}`;
+    this.peerUrl = `${scheme}://${place.peerHost}:${place.peerPort}`;
+    this.network = network;
+  }
+
+  get process(): Background {
+    return this.#process ?? assert.fail(`${this.name} was never started`);
+  }
+
+  get metricsUrl(): string {
+    return `http://${this.place.clientHost}:${METRICS_PORT}`;
+  }
+
+  /** Starts the member once its last process has exited, and continues the log of that process. */
+  async launch(): Promise<void> {
+    await this.#process?.exited;
+    const [program, ...args] = [
+      ...this.place.prefix,
+      ...this.command,
+      ...memberFlags(this, `${this.disk.path}/data`),
+      `--listen-metrics-urls=${this.metricsUrl}`,
+    ];
+    const stderr = this.#process?.stderr ?? "";
+    this.#process = Object.assign(new Background(program, args), { stderr });
+    this.isRunning = true;
+    void this.#process.exited.then(() => (this.isRunning = false));
+  }
+
+  ready(): Promise<void> {
+    const isHealthy = async () => (await this.page("/health")).includes('"true"');
+    return poll(`${this.clientUrl} is healthy`, isHealthy, START_MS_MAX);
+  }
+
+  async stop(): Promise<void> {
+    await this.#process?.end("SIGTERM");
+  }
+
+  async kill(): Promise<void> {
+    await this.#process?.end("SIGKILL");
+  }
+
+  /** A page of the metrics port. Empty if the member does not respond. */
+  async page(path: string): Promise<string> {
+    return (await probe(this.metricsUrl + path))?.body ?? "";
+  }
 }
 
 /** A build runs through its launcher, whose thread pool matters while a disk hangs. */
@@ -34,7 +96,7 @@ function commandOf(kind: Kind): string[] {
   return [join(main.slice(0, -BUILD.length), "bin/holdfast")];
 }
 
-export class Lab {
+export class Lab implements TestCluster<LabMember> {
   readonly kind: Kind;
   readonly members: LabMember[] = [];
   /** What etcdctl and the Go client need to connect. */
@@ -67,40 +129,21 @@ export class Lab {
     this.after(() => network.dispose());
     const places = await Promise.all(Array.from({ length: size }, () => network.place()));
     const scheme = hasTls ? "https" : "http";
-    const peerUrls = places.map(({ peerHost, peerPort }) => `${scheme}://${peerHost}:${peerPort}`);
     const tls = hasTls ? this.#setUpTls(places) : [];
-    const server = [...commandOf(this.kind), ...flags];
     for (const [at, place] of places.entries()) {
-      const disk = FrozenDisk.make();
-      this.after(() => disk.remove());
-      const url = `${scheme}://${place.clientHost}:${place.clientPort}`;
-      const command = [
-        ...[...place.prefix, ...server, `--name=m${at}`, `--data-dir=${disk.path}/data`, ...tls],
-        ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`],
-        ...[`--listen-peer-urls=${peerUrls[at]}`, `--initial-advertise-peer-urls=${peerUrls[at]}`],
-        `--listen-metrics-urls=${metricsUrlOf(place)}`,
-        `--initial-cluster=${peerUrls.map((peerUrl, other) => `m${other}=${peerUrl}`).join()}`,
-      ];
-      const member = { ...place, url, disk, command, process: launch(command), network };
-      this.after(() => member.process.end("SIGKILL"));
+      const member = new LabMember(`m${at}`, scheme, place, network);
+      this.after(() => member.disk.remove());
+      this.after(() => member.kill());
       this.members.push(member);
     }
-    await this.healthy();
-  }
-
-  /** Starts the member again once it has exited, and continues its log. */
-  async restart(member: LabMember): Promise<void> {
-    await member.process.exited;
-    const { stderr } = member.process;
-    member.process = launch(member.command);
-    member.process.stderr = stderr;
+    const listed = `--initial-cluster=${initialCluster(this.members)}`;
+    for (const member of this.members)
+      member.command = [...commandOf(this.kind), ...flags, ...tls, listed];
+    await startAll(this.members);
   }
 
   async healthy(): Promise<void> {
-    for (const member of this.members) {
-      const isHealthy = async () => (await pageOf(member, "/health")).includes('"true"');
-      await poll(`${member.url} is healthy`, isHealthy, START_MS_MAX);
-    }
+    for (const member of this.members) await member.ready();
   }
 
   /** Returns the servers' flags. Clients and peers must both show certificates. */
@@ -120,8 +163,8 @@ export class Lab {
     this.clientFlags.push("--user=root:root");
   }
 
-  tryCtl({ url }: LabMember, command: string, input = "") {
-    const args = [`--endpoints=${url}`, ...this.clientFlags, ...command.split(" ")];
+  tryCtl({ clientUrl }: LabMember, command: string, input = "") {
+    const args = [`--endpoints=${clientUrl}`, ...this.clientFlags, ...command.split(" ")];
     return run(etcdBinaries("3.7").etcdctl, args, { input });
   }
 
@@ -132,17 +175,13 @@ export class Lab {
   }
 
   async idOf(member: LabMember): Promise<string> {
-    return /^etcd_server_id\{server_id="(\w+)"/m.exec(await pageOf(member, "/metrics"))![1]!;
+    return /^etcd_server_id\{server_id="(\w+)"/m.exec(await member.page("/metrics"))![1]!;
   }
 
-  async leader(): Promise<LabMember> {
-    let at = -1;
-    await poll("a leader", async () => {
-      const pages = await Promise.all(this.members.map((one) => pageOf(one, "/metrics")));
-      at = pages.findIndex((page) => /^etcd_server_is_leader 1/m.test(page));
-      return at >= 0;
-    });
-    return this.members[at]!;
+  leader(): Promise<LabMember> {
+    return awaitLeader(this, async (member) => ({
+      isLeader: /^etcd_server_is_leader 1/m.test(await member.page("/metrics")),
+    }));
   }
 
   async followerOtherThan(member: LabMember): Promise<LabMember> {
@@ -153,16 +192,4 @@ export class Lab {
   otherThan(member: LabMember): LabMember {
     return this.members.find((other) => other !== member)!;
   }
-}
-
-function launch([program, ...args]: readonly string[]): Background {
-  return new Background(program!, args);
-}
-
-export function metricsUrlOf({ clientHost }: Place): string {
-  return `http://${clientHost}:${METRICS_PORT}`;
-}
-
-export async function pageOf(place: Place, path: string): Promise<string> {
-  return (await probe(metricsUrlOf(place) + path))?.body ?? "";
 }

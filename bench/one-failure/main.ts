@@ -77,12 +77,12 @@ async function measure(kind: Kind, { fault, isLeader, options }: Row): Promise<M
   if (options.includes("auth")) await lab.enableAuth();
   await fault.prepare?.(lab);
   const chosen = isLeader ? await lab.leader() : lab.otherThan(await lab.leader());
-  let urls = lab.members.map(({ url }) => url);
-  if (options.includes("one-endpoint")) urls = [lab.otherThan(chosen).url];
-  if (options.includes("only-victim")) urls = [chosen.url];
+  let urls = lab.members.map(({ clientUrl }) => clientUrl);
+  if (options.includes("one-endpoint")) urls = [lab.otherThan(chosen).clientUrl];
+  if (options.includes("only-victim")) urls = [chosen.clientUrl];
   const load = await startLoad(lab, urls, options);
   const startMs = performance.now();
-  const victim = lab.members.find(({ url }) => url === load.usedUrl) ?? chosen;
+  const victim = lab.members.find(({ clientUrl }) => clientUrl === load.usedUrl) ?? chosen;
   const leader = await lab.leader();
   if ((victim === leader) !== isLeader) {
     const id = await lab.idOf(isLeader ? victim : lab.otherThan(victim));

@@ -4,7 +4,7 @@
  */
 import { poll } from "../../../test/support/harness/process.ts";
 import { refuseClients, restoreLinks } from "../faults.ts";
-import { type Lab, type LabMember, pageOf } from "../lab.ts";
+import type { Lab, LabMember } from "../lab.ts";
 import type { Row } from "./rows.ts";
 import { startService } from "./service.ts";
 
@@ -17,14 +17,14 @@ interface Endpoints {
 }
 
 async function readsOf(member: LabMember): Promise<number> {
-  return Number(/^etcd_mvcc_range_total (\d+)/m.exec(await pageOf(member, "/metrics"))?.[1]);
+  return Number(/^etcd_mvcc_range_total (\d+)/m.exec(await member.page("/metrics"))?.[1]);
 }
 
 export const ENDPOINTS: Readonly<
   Record<Row["endpoints"], (lab: Lab, victim: LabMember) => Promise<Endpoints>>
 > = {
-  one: async (_, victim) => ({ urls: [victim.url] }),
-  other: async (lab, victim) => ({ urls: [(await lab.followerOtherThan(victim)).url] }),
+  one: async (_, victim) => ({ urls: [victim.clientUrl] }),
+  other: async (lab, victim) => ({ urls: [(await lab.followerOtherThan(victim)).clientUrl] }),
   async service(lab, victim) {
     const { url, spread } = await startService(lab, victim);
     return { urls: [url], spread };
@@ -35,12 +35,12 @@ export const ENDPOINTS: Readonly<
     const isUsed = async (member: LabMember): Promise<void> => {
       const before = await readsOf(member);
       await poll(
-        `the client reads from ${member.url}`,
+        `the client reads from ${member.clientUrl}`,
         async () => (await readsOf(member)) > before + 3,
       );
     };
     return {
-      urls: [...others, victim].map(({ url }) => url),
+      urls: [...others, victim].map(({ clientUrl }) => clientUrl),
       spread: () => restoreLinks(lab),
       used: () => Promise.all(lab.members.map(isUsed)),
     };

@@ -47,12 +47,12 @@ async function setUp(
   const credentials = await grantAccess(lab, row);
   const leader = await lab.leader();
   const victim = row.role === "leader" ? leader : lab.otherThan(leader);
-  lab.note(`the victim is m${lab.members.indexOf(victim)} at ${victim.url}`);
+  lab.note(`the victim is ${victim.name} at ${victim.clientUrl}`);
   const { urls, spread, used } = await ENDPOINTS[row.endpoints](lab, victim);
   const access = { urls, ...credentials };
   const isExpired = row.credentials === "expired";
   const application = new Application(lab, await connect(lab, access));
-  const idleAccess = isExpired ? { ...access, token: await logIn(victim.url) } : access;
+  const idleAccess = isExpired ? { ...access, token: await logIn(victim.clientUrl) } : access;
   // kube-apiserver has idle connections of its own, one for each resource.
   await application.open(
     row.library === "kubernetes" ? undefined : await connect(lab, idleAccess),
@@ -60,7 +60,7 @@ async function setUp(
   );
   await spread?.();
   const stop = application.startLoad();
-  await Promise.all([used?.(), isExpired ? outlastTokens(victim.url) : undefined]);
+  await Promise.all([used?.(), isExpired ? outlastTokens(victim.clientUrl) : undefined]);
   await sleep(LEAD_IN_MS);
   await stop();
   assert.ok(
@@ -82,7 +82,7 @@ async function causeAndHeal(
   lab.note("the fault begins");
   const over = sleep((faultSeconds ?? SHORT_FAULT_SECONDS[row.fault] ?? FAULT_SECONDS) * 1_000);
   await Promise.all([over, FAULTS[row.fault]!.cause(victim, lab, over)]);
-  if (row.fault === "stop" || row.fault === "kill") await lab.restart(victim);
+  if (row.fault === "stop" || row.fault === "kill") await victim.launch();
   else await restoreLinks(lab);
   lab.note("the fault has ended");
 }

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { probe } from "../../../test/support/harness/process.ts";
-import { type Lab, type LabMember, metricsUrlOf } from "../lab.ts";
+import type { Lab, LabMember } from "../lab.ts";
 
 const PERIOD_MS = 2_000;
 const FAILURE_THRESHOLD = 2;
@@ -21,8 +21,12 @@ export async function startService(
   const server = createServer({ noDelay: true }, (client) => {
     const member = [...ready][turn++ % ready.size];
     if (member === undefined) return void client.resetAndDestroy();
-    lab.note(`the Service passes a connection to ${member.url}`);
-    const upstream = connect({ host: member.clientHost, port: member.clientPort, noDelay: true });
+    lab.note(`the Service passes a connection to ${member.clientUrl}`);
+    const upstream = connect({
+      host: member.place.clientHost,
+      port: member.place.clientPort,
+      noDelay: true,
+    });
     lab.after(() => upstream.destroy());
     lab.after(() => client.destroy());
     client.on("error", () => upstream.destroy());
@@ -36,17 +40,17 @@ export async function startService(
     let failures = 0;
     while (!lab.isDisposed) {
       const period = sleep(PERIOD_MS);
-      const response = await probe(`${metricsUrlOf(member)}/readyz`);
+      const response = await probe(`${member.metricsUrl}/readyz`);
       failures = response?.status === 200 ? 0 : failures + 1;
       if (failures === 0) ready.add(member);
       if (failures === FAILURE_THRESHOLD && ready.delete(member))
-        lab.note(`${member.url} is not ready`);
+        lab.note(`${member.clientUrl} is not ready`);
       await period;
     }
   }
 
   return {
-    url: `${new URL(first.url).protocol}//127.0.0.1:${(server.address() as AddressInfo).port}`,
+    url: `${new URL(first.clientUrl).protocol}//127.0.0.1:${(server.address() as AddressInfo).port}`,
     spread: () => lab.members.forEach((member) => void follow(member)),
   };
 }

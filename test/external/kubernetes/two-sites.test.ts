@@ -18,7 +18,7 @@ test("kube-apiserver: works through a switchover, and recovers from the loss of 
   skip: whyNoApiserver(),
 }, async (t) => {
   const sites = await startTwoSites(t, 3);
-  const serve = (hosts: Host[]) => startApiserver(t, hosts.map(({ url }) => url).join());
+  const serve = (hosts: Host[]) => startApiserver(t, hosts.map(({ clientUrl: url }) => url).join());
   const [east, west] = [await serve(sites.east), await serve(sites.west)];
   const created: string[] = [];
   let [retries, longestMs] = [0, 0];

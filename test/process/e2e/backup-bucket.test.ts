@@ -203,7 +203,7 @@ describe("backups in a bucket", {
     const { proxy, location, archived } = await setUp(t);
     proxy.inject(/./, { kind: "error", status: 403, code: "AccessDenied" }, Infinity);
     const fleet = await Fleet.create(t, 1, ["--bootstrap-expect=1"]);
-    fleet.host(1).start({ flags: [`--backup-location=${location}`], env: proxy.env });
+    fleet.host(1).launch({ flags: [`--backup-location=${location}`], env: proxy.env });
     await fleet.until("it waits", ({ plan }) =>
       /can tell whether backups exist: cannot list s3:/.test(plan.text),
     );

@@ -57,7 +57,7 @@ async function ask(url: string, init: RequestInit = {}): Promise<{ status: numbe
 }
 
 async function checkPages(host: Host, isMetrics: boolean, paths: Set<string>): Promise<void> {
-  const base = isMetrics ? `http://127.0.0.1:${host.ports.metrics}` : host.url;
+  const base = isMetrics ? `http://127.0.0.1:${host.ports.metrics}` : host.clientUrl;
   for (const path of paths) {
     const { status, body } = await ask(base + path);
     const row = rowOf(path);
@@ -94,7 +94,7 @@ async function checkMethods(host: Host, client: AuthClient, paths: Set<string>):
   for (const [path, { policy }] of new RpcFixture().services.methods) {
     if (rowOf(path) !== undefined) continue;
     for (const route of policy.gateway) {
-      const { status } = await ask(`${host.url}/v3/${route}`, { method: "POST", body: "{}" });
+      const { status } = await ask(`${host.clientUrl}/v3/${route}`, { method: "POST", body: "{}" });
       assert.notEqual(status, 200, route);
     }
   }
@@ -104,12 +104,12 @@ test("open routes with authentication enabled", async (t) => {
   const flags = ["--bootstrap-expect=1", "--size=1", "--bcrypt-cost=4", "--enable-v2"];
   flags.push("--enable-pprof");
   const fleet = await Fleet.create(t, 1, [...flags, `--initial-cluster-token=${SECRET}`]);
-  const host = fleet.host(1).start();
+  const host = fleet.host(1).launch();
   await fleet.settled(1);
-  const client = new AuthClient(new URL(host.url).host);
+  const client = new AuthClient(new URL(host.clientUrl).host);
   t.after(() => client.close());
   await client.must(request(METHODS.put, { key: Buffer.from(SECRET), value: Buffer.from(SECRET) }));
-  const v2Key = `${host.url}/v2/keys/${SECRET}?value=${SECRET}`;
+  const v2Key = `${host.clientUrl}/v2/keys/${SECRET}?value=${SECRET}`;
   assert.equal((await ask(v2Key, { method: "PUT" })).status, 201);
   await client.addUser(SECRET);
   const root = await client.enable();
@@ -119,8 +119,10 @@ test("open routes with authentication enabled", async (t) => {
   await t.test(
     "routes: an anonymous client gets what the manual's table lists, and nothing else",
     async () => {
-      const checks = (await ask(`${host.url}/readyz?verbose`)).body.matchAll(/^\[.\](\w+) /gm);
-      const metrics = (await ask(`${host.url}/metrics`)).body;
+      const checks = (await ask(`${host.clientUrl}/readyz?verbose`)).body.matchAll(
+        /^\[.\](\w+) /gm,
+      );
+      const metrics = (await ask(`${host.clientUrl}/metrics`)).body;
       const methods = metrics.matchAll(/grpc_method="(\w+)",grpc_service="([\w.]+)"/g);
       const found = [
         ...pathsInSources(),
@@ -137,13 +139,13 @@ test("open routes with authentication enabled", async (t) => {
 
   await t.test("v2: an anonymous write → refused without a log entry", async () => {
     const index = async (): Promise<number> =>
-      JSON.parse((await ask(`${host.url}/debug/vars`)).body)["raft.status"].commit;
+      JSON.parse((await ask(`${host.clientUrl}/debug/vars`)).body)["raft.status"].commit;
     const before = await index();
     const writes = 20;
     for (let count = 0; count < writes; count += 1) {
       assert.equal((await ask(v2Key, { method: "PUT" })).status, 401);
     }
-    assert.equal((await ask(`${host.url}/v2/members/1`, { method: "DELETE" })).status, 401);
+    assert.equal((await ask(`${host.clientUrl}/v2/members/1`, { method: "DELETE" })).status, 401);
     // The member and its agent may add a few entries of their own.
     assert.ok((await index()) - before < writes);
   });
@@ -151,7 +153,7 @@ test("open routes with authentication enabled", async (t) => {
   for (const route of ["/health/details", "/care"]) {
     await t.test(`${route}: users get members; only root gets state hash and events`, async () => {
       const fields = async (init: RequestInit): Promise<string> => {
-        const page = JSON.parse((await ask(host.url + route, init)).body) as object;
+        const page = JSON.parse((await ask(host.clientUrl + route, init)).body) as object;
         return ["members", "warnings", "digest", "log"].filter((name) => name in page).join();
       };
       assert.equal(await fields({}), "");
@@ -160,15 +162,15 @@ test("open routes with authentication enabled", async (t) => {
         assert.equal(await fields(as(header)), "members,warnings,digest,log");
       }
       for (const header of [basic("root:wrong"), "forged.1"]) {
-        assert.equal((await ask(host.url + route, as(header))).status, 401);
+        assert.equal((await ask(host.clientUrl + route, as(header))).status, 401);
       }
     });
   }
 
   await t.test("/health/load and top --by: only root gets names; /metrics has none", async () => {
     const user = `${SECRET}:${SECRET}-secret`;
-    assert.equal((await ask(`${host.url}/health/load`, as(basic(user)))).status, 403);
-    assert.equal((await ask(`${host.url}/health/load?seconds=x`, as(root))).status, 400);
+    assert.equal((await ask(`${host.clientUrl}/health/load`, as(basic(user)))).status, 403);
+    assert.equal((await ask(`${host.clientUrl}/health/load?seconds=x`, as(root))).status, 400);
     const top = (...words: string[]) => ctl([fleet.endpoints, "top", "--by=client", ...words]);
     assert.match((await top()).stderr, /needs credentials; pass --user/);
     assert.match((await top(`--user=${user}`)).stderr, /needs a user with the role root/);
@@ -176,11 +178,11 @@ test("open routes with authentication enabled", async (t) => {
       const { stdout } = await top("--user=root:root-secret", "--window=1m");
       return stdout.includes(`\n${SECRET} `);
     });
-    assert.ok(!(await ask(`${host.url}/metrics`)).body.includes(SECRET));
+    assert.ok(!(await ask(`${host.clientUrl}/metrics`)).body.includes(SECRET));
   });
 
   await t.test("/debug/vars: root gets the command line", async () => {
-    assert.ok((await ask(`${host.url}/debug/vars`, as(root))).body.includes(SECRET));
+    assert.ok((await ask(`${host.clientUrl}/debug/vars`, as(root))).body.includes(SECRET));
   });
 
   await t.test(

@@ -23,14 +23,14 @@ test("fleet: works with authentication and peer TLS, and keeps an untrusted host
   const pki = new Pki();
   const first = fleet
     .host(1)
-    .start({ flags: ["--bootstrap-expect=1", ...peerTls(pki, pki, "h1")] });
+    .launch({ flags: ["--bootstrap-expect=1", ...peerTls(pki, pki, "h1")] });
   await fleet.settled(1);
-  const auth = new AuthClient(first.url.replace("http://", ""));
+  const auth = new AuthClient(first.clientUrl.replace("http://", ""));
   t.after(() => auth.close());
   await auth.enable();
 
-  const stranger = fleet.host(3).start({ flags: peerTls(pki, new Pki(), "h3") });
-  fleet.host(2).start({ flags: peerTls(pki, pki, "h2") });
+  const stranger = fleet.host(3).launch({ flags: peerTls(pki, new Pki(), "h3") });
+  fleet.host(2).launch({ flags: peerTls(pki, pki, "h2") });
   await stranger.server?.says(/no cluster found at --join/);
   const status = await fleet.settled(2);
   assert.deepEqual(
@@ -39,7 +39,7 @@ test("fleet: works with authentication and peer TLS, and keeps an untrusted host
   );
 
   // Send the command to the follower, which forwards it to the leader.
-  const endpoint = `--endpoints=${fleet.host(status.leader === "h1" ? 2 : 1).url}`;
+  const endpoint = `--endpoints=${fleet.host(status.leader === "h1" ? 2 : 1).clientUrl}`;
   const anonymous = await ctl([endpoint, "fleet", "resize", "5"]);
   assert.notEqual(anonymous.code, 0);
   assert.match(anonymous.stderr, /user name is empty/);
@@ -52,7 +52,7 @@ test("fleet: works with authentication and peer TLS, and keeps an untrusted host
 
 test("fleet: new hosts do not bootstrap while enough --join hosts are down that those might already form a cluster", async (t) => {
   const fleet = await Fleet.create(t, 4, ["--bootstrap-expect=2"]);
-  for (const number of [3, 4]) fleet.host(number).start();
+  for (const number of [3, 4]) fleet.host(number).launch();
   const down = [1, 2].map((number) => fleet.host(number).peerUrl).sort();
   const { cluster } = await fleet.until("the new hosts name the others", ({ plan }) =>
     plan.text.includes(
@@ -66,7 +66,7 @@ test("fleet: does not create an empty cluster beside backups, and restores them 
   const fleet = await Fleet.create(t, 1, ["--bootstrap-expect=1"]);
   const location = join(fleet.directory, "backups");
   const flags = [`--backup-location=${location}`, "--backup-log-period=100ms"];
-  const host = fleet.host(1).start({ flags });
+  const host = fleet.host(1).launch({ flags });
   await fleet.settled(1);
   using client = fleet.client();
   await client.kv.put("kept", "1");
@@ -79,13 +79,13 @@ test("fleet: does not create an empty cluster beside backups, and restores them 
   await host.server?.stop();
   await host.destroy();
 
-  host.start({ flags });
+  host.launch({ flags });
   const { plan } = await fleet.until("it refuses", (status) =>
     /found backups/.test(status.plan.text),
   );
   assert.equal(plan.rule, "bootstrap");
   await host.kill();
-  host.start({ flags: [...flags, `--initial-restore-from=${location}`] });
+  host.launch({ flags: [...flags, `--initial-restore-from=${location}`] });
   await fleet.settled(1);
   using reader = fleet.client();
   assert.equal((await reader.kv.get("kept")).count, 1);

@@ -21,11 +21,11 @@ function ready(host: Host): Promise<void> {
 
 async function adopt(t: TestContext, checkout: string | undefined): Promise<void> {
   const fleet = await Fleet.create(t, 4, []);
-  const members = fleet.hosts.slice(0, 3);
+  const members = fleet.members.slice(0, 3);
   const flags = [`--initial-cluster=${members.map(({ name, peerUrl }) => `${name}=${peerUrl}`)}`];
   const { program, args } = holdfastCommand(checkout);
   const asServer = { command: [program, ...args, ...fleet.flags], flags };
-  for (const host of members) host.start(asServer);
+  for (const host of members) host.launch(asServer);
   await Promise.all(members.map(ready));
   const load = new Load(t, fleet, "load");
   using client = fleet.client();
@@ -35,11 +35,11 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
   // The new host's flags would let it bootstrap alone.
   await fleet
     .host(4)
-    .start({ flags: ["--bootstrap-expect=1"] })
+    .launch({ flags: ["--bootstrap-expect=1"] })
     .server?.says(/a cluster runs without agents/);
   for (const host of members) {
     await host.server?.stop();
-    await ready(host.start({ flags }));
+    await ready(host.launch({ flags }));
     if (host !== members[0]) continue;
     await fleet.until("it waits for the other agents", ({ plan }) => plan.rule === "no-agent");
   }
@@ -50,13 +50,15 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
   // Run one member as a plain server again: it must still apply entries that hold fleet settings.
   const follower = fleet.host(withRole(status, "voter")[0]);
   await follower.server?.stop();
-  await ready(follower.start(asServer));
-  const leader = `--endpoints=${fleet.host(status.leader).url}`;
+  await ready(follower.launch(asServer));
+  const leader = `--endpoints=${fleet.host(status.leader).clientUrl}`;
   assert.equal((await ctl([leader, "fleet", "drain", "h4"])).code, 0);
   t.diagnostic(await load.verify());
   await poll("all members have the same digest", async () => {
     const pages = await Promise.all(
-      members.map(({ url }) => fetch(`${url}/health/details`).then((page) => page.json())),
+      members.map(({ clientUrl: url }) =>
+        fetch(`${url}/health/details`).then((page) => page.json()),
+      ),
     );
     const details = pages as { digest: { value: string }; log: unknown[] }[];
     assert.deepEqual(
@@ -77,10 +79,10 @@ test("fleet: agents start on the data of separate clusters → each warns, and h
   const fleet = await Fleet.create(t, 2, []);
   const { program, args } = holdfastCommand();
   await Promise.all(
-    fleet.hosts.map(async (host) => {
-      await ready(host.start({ command: [program, ...args, ...fleet.flags] }));
+    fleet.members.map(async (host) => {
+      await ready(host.launch({ command: [program, ...args, ...fleet.flags] }));
       await host.server?.stop();
-      await ready(host.start());
+      await ready(host.launch());
       await host.server?.says(
         /h\d \(\S+\) belongs to another cluster.*move its data directory aside/,
       );

@@ -26,7 +26,7 @@ async function soleUploader(fleet: Fleet, segments: number): Promise<Host> {
   const isSettled = async (): Promise<boolean> => {
     await delay(250);
     uploaders = [];
-    for (const host of fleet.hosts)
+    for (const host of fleet.members)
       if ((await metric(host, "uploading")) === 1) uploaders.push(host);
     const [host, second] = uploaders;
     if (host === undefined || second !== undefined) return false;
@@ -87,13 +87,13 @@ test("fleet: loses every disk under writes → the same command on each host res
     return JSON.parse(output);
   };
 
-  for (const host of fleet.hosts) host.start(launch);
+  for (const host of fleet.members) host.launch(launch);
   await fleet.settled(3);
   const writer = startWriter(t, fleet);
   const first = await soleUploader(fleet, 2);
   await first.kill();
   const second = await soleUploader(fleet, 1);
-  first.start(launch);
+  first.launch(launch);
   await fleet.settled(3);
   assert.deepEqual(
     [await metric(second, "log_gaps_total"), await metric(second, "snapshots_total")],
@@ -107,7 +107,7 @@ test("fleet: loses every disk under writes → the same command on each host res
   await nextUpload();
   await delay(0.8 * LOG_PERIOD_MS);
   const lostMs = performance.now();
-  await Promise.all(fleet.hosts.map((host) => host.destroy()));
+  await Promise.all(fleet.members.map((host) => host.destroy()));
   await writer.stop();
 
   const { histories } = await utl("list");
@@ -117,7 +117,7 @@ test("fleet: loses every disk under writes → the same command on each host res
   const verified = await utl("verify", "--identity", identityFile, "--max-age", "10m");
   assert.equal(verified.revision, histories[0].ranges[0].to.revision);
 
-  for (const host of fleet.hosts) host.start(launch);
+  for (const host of fleet.members) host.launch(launch);
   await fleet.settled(3);
   using client = fleet.client();
   const { kvs } = await client.kv.get("k/", { prefix: true });

@@ -6,7 +6,7 @@ import { Fleet, withRole } from "./harness.ts";
 
 test("fleet: commands on three hosts without a standby", async (t) => {
   const fleet = await Fleet.create(t, 3, ["--size=3", "--bootstrap-expect=3", "--dead-after=1h"]);
-  for (const host of fleet.hosts) host.start();
+  for (const host of fleet.members) host.launch();
   const [down = "", other = ""] = withRole(await fleet.settled(3), "voter");
   const words = (...rest) => [fleet.endpoints, "fleet", ...rest, "--timeout=30s"];
   // This blocks a drain and a larger size.
@@ -45,7 +45,7 @@ test("fleet: commands on three hosts without a standby", async (t) => {
 
   await t.test("fleet: the only endpoint is a drained host → the remedy says so", async () => {
     const drained = fleet.host(down);
-    drained.start();
+    drained.launch();
     await fleet.until("the drained host is back", ({ hosts }) =>
       hosts.some(({ name, health }) => name === down && health === "healthy"),
     );
@@ -53,7 +53,7 @@ test("fleet: commands on three hosts without a standby", async (t) => {
       ["fleet", "drain", down, "--undo"],
       ["get", "key"],
     ]) {
-      const { code, stderr } = await ctl([`--endpoints=${drained.url}`, ...command]);
+      const { code, stderr } = await ctl([`--endpoints=${drained.clientUrl}`, ...command]);
       assert.notEqual(code, 0);
       assert.match(stderr, /drained host.*add the other hosts to --endpoints/);
     }
@@ -62,7 +62,7 @@ test("fleet: commands on three hosts without a standby", async (t) => {
 
 test("fleet: a standby takes a drained seat while a voter is down → a warning, and --undo does not wait", async (t) => {
   const fleet = await Fleet.create(t, 4, ["--size=3", "--bootstrap-expect=4", "--dead-after=1h"]);
-  for (const host of fleet.hosts) host.start();
+  for (const host of fleet.members) host.launch();
   const [down = "", other = ""] = withRole(await fleet.settled(3, 1), "voter");
   await fleet.host(down).kill();
   await fleet.until("a voter is down", ({ plan }) => plan.rule === "dead-after");

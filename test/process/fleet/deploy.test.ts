@@ -105,9 +105,9 @@ test("deploy: a kube-apiserver that stores its data in a fleet accepts the manif
   skip: whyNoApiserver(),
 }, async (t) => {
   const fleet = await Fleet.create(t, 1, ["--bootstrap-expect=1"]);
-  const store = fleet.host(1).start();
+  const store = fleet.host(1).launch();
   await fleet.settled(1);
-  const call = await startApiserver(t, store.url);
+  const call = await startApiserver(t, store.clientUrl);
   // Pod security warnings then show what the strictest profile would reject.
   const labels = { "pod-security.kubernetes.io/warn": "restricted" };
   assert.equal(

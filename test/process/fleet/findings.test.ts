@@ -12,10 +12,10 @@ import { Fleet, withRole } from "./harness.ts";
 
 test("findings: a fleet of one voter and two standbys", async (t) => {
   const fleet = await Fleet.create(t, 3, ["--size=1", "--dead-after=15s"]);
-  const [h1, h2, h3] = fleet.hosts;
-  h1.start({ flags: ["--bootstrap-expect=1", "--bootstrap-hosts=h1"] });
+  const [h1, h2, h3] = fleet.members;
+  h1.launch({ flags: ["--bootstrap-expect=1", "--bootstrap-hosts=h1"] });
   await fleet.settled(1);
-  const operator = new Operator([{ address: h1.url }]);
+  const operator = new Operator([{ address: h1.clientUrl }]);
   await proveEach(t, operator, {
     "fleet-blocked": {
       cause: () => operator.ctl("fleet resize 3 --no-wait"),
@@ -23,9 +23,9 @@ test("findings: a fleet of one voter and two standbys", async (t) => {
       remedy: (text) => operator.run(`${quoted(text, "holdfast ctl fleet resize")} 1`),
     },
     "fleet-host-conflict": {
-      cause: () => [h2, h3].map((host) => host.start({ flags: ["--host-id=id-h2"] })),
+      cause: () => [h2, h3].map((host) => host.launch({ flags: ["--host-id=id-h2"] })),
       says: /restart each clone with a --host-id of its own/,
-      remedy: () => h3.kill().then(() => h3.start()),
+      remedy: () => h3.kill().then(() => h3.launch()),
     },
     "fleet-restart-stopped": {
       async cause() {
@@ -36,7 +36,7 @@ test("findings: a fleet of one voter and two standbys", async (t) => {
       says: /h2 did not come back/,
       async remedy() {
         await h2.kill();
-        h2.start();
+        h2.launch();
         await fleet.settled(1, 2);
       },
     },
@@ -53,7 +53,7 @@ test("findings: an agent's peer port is on the network without TLS → peer-port
   const [client, peer] = [`http://${clientHost}:2379`, `http://${peerHost}:2380`];
   const { program, args } = holdfastCommand();
   const start = (...more: string[]) =>
-    fleet.host(1).start({
+    fleet.host(1).launch({
       command: [...prefix, program, ...args, "agent", "--size=1", "--bootstrap-expect=1"],
       flags: [
         ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`, "--host-id=h1"],
@@ -82,11 +82,11 @@ test("findings: a voter's store is corrupted four times → faulty-hardware, and
   skip: SKIP_UNLESS_LONG,
 }, async (t) => {
   const fleet = await Fleet.create(t, 4, ["--size=3", "--bootstrap-expect=3"]);
-  for (const host of fleet.hosts.slice(0, 3)) host.start();
+  for (const host of fleet.members.slice(0, 3)) host.launch();
   await fleet.settled(3);
-  fleet.host(4).start();
+  fleet.host(4).launch();
   const faulty = fleet.host(withRole(await fleet.settled(3, 1), "voter")[0]);
-  const client = new TestClient(faulty.url.replace("http://", ""));
+  const client = new TestClient(faulty.clientUrl.replace("http://", ""));
   t.after(() => client.close());
   const corrupt = async (round: number): Promise<void> => {
     const key = Buffer.from(`the key of round ${round}`);
@@ -97,16 +97,20 @@ test("findings: a voter's store is corrupted four times → faulty-hardware, and
     // The read meets the corruption, and is forwarded.
     assert.equal((await client.must(METHODS.range, { key, serializable: true })).kvs.length, 1);
   };
-  const others = fleet.hosts.filter((host) => host !== faulty);
-  await prove(new Operator(others.map(({ url }) => ({ address: url }))), "faulty-hardware", {
-    async cause() {
-      for (const round of [1, 2, 3]) {
-        await corrupt(round);
-        await faulty.server?.says("repair complete", { times: round, deadlineMs: 60_000 });
-        await fleet.settled(3, 1);
-      }
-      await corrupt(4);
+  const others = fleet.members.filter((host) => host !== faulty);
+  await prove(
+    new Operator(others.map(({ clientUrl: url }) => ({ address: url }))),
+    "faulty-hardware",
+    {
+      async cause() {
+        for (const round of [1, 2, 3]) {
+          await corrupt(round);
+          await faulty.server?.says("repair complete", { times: round, deadlineMs: 60_000 });
+          await fleet.settled(3, 1);
+        }
+        await corrupt(4);
+      },
     },
-  });
+  );
   assert.ok(withRole(await fleet.settled(3), "leader", "voter").includes("h4"));
 });

@@ -7,6 +7,11 @@ import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import type { FleetStatus } from "#fleet";
 import { type Client, connect } from "#client";
+import {
+  memberFlags,
+  type TestCluster,
+  type TestMember,
+} from "../../support/harness/cluster-interface.ts";
 import { freePort } from "../../support/harness/ports.ts";
 import {
   cleanEnv,
@@ -27,7 +32,7 @@ export interface Launch {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-export class Host {
+export class Host implements TestMember {
   readonly name: string;
   readonly directory: string;
   ports: { client: number; peer: number; metrics: number };
@@ -41,7 +46,7 @@ export class Host {
     this.directory = join(fleet.directory, name);
   }
 
-  get url(): string {
+  get clientUrl(): string {
     return `http://127.0.0.1:${this.ports.client}`;
   }
 
@@ -49,13 +54,13 @@ export class Host {
     return `${this.#fleet.peerScheme}://127.0.0.1:${this.ports.peer}`;
   }
 
-  get isUp(): boolean {
+  get isRunning(): boolean {
     return this.server?.hasExited === false;
   }
 
-  start({ flags = [], command, env }: Launch = {}): this {
+  launch({ flags = [], command, env }: Launch = {}): this {
     const { program: node, args } = holdfastCommand();
-    const { hosts, flags: shared } = this.#fleet;
+    const { members: hosts, flags: shared } = this.#fleet;
     const joinUrls = hosts.map(({ peerUrl }) => peerUrl).join(",");
     const [program = "", ...words] = [
       ...(command ?? [
@@ -66,9 +71,7 @@ export class Host {
         `--join=${joinUrls}`,
         ...shared,
       ]),
-      ...[`--name=${this.name}`, `--data-dir=${this.directory}`],
-      ...[`--listen-client-urls=${this.url}`, `--advertise-client-urls=${this.url}`],
-      ...[`--listen-peer-urls=${this.peerUrl}`, `--initial-advertise-peer-urls=${this.peerUrl}`],
+      ...memberFlags(this, this.directory),
       `--listen-metrics-urls=http://127.0.0.1:${this.ports.metrics}`,
       ...flags,
     ];
@@ -80,6 +83,16 @@ export class Host {
       this.ports,
     );
     return this;
+  }
+
+  /** A standby is never ready. */
+  ready(): Promise<void> {
+    const isReady = async () => (await this.page("/readyz")).status === 200;
+    return poll(`${this.name} is ready`, isReady, WAIT_MS_MAX);
+  }
+
+  async stop(): Promise<void> {
+    await this.server?.stop();
   }
 
   async kill(): Promise<void> {
@@ -106,9 +119,10 @@ export class Host {
   }
 }
 
-export class Fleet {
+export class Fleet implements TestCluster<Host> {
   readonly directory = temporaryDirectory("fleet");
-  readonly hosts: Host[] = [];
+  /** All hosts, including the standbys. */
+  readonly members: Host[] = [];
   readonly flags: readonly string[];
   peerScheme = "http";
 
@@ -121,23 +135,31 @@ export class Fleet {
     const fleet = new Fleet(["--election-timeout=600", "--heartbeat-interval=100", ...flags]);
     for (let at = 1; at <= count; at += 1) {
       const ports = { client: await freePort(), peer: await freePort(), metrics: await freePort() };
-      fleet.hosts.push(new Host(fleet, `h${at}`, ports));
+      fleet.members.push(new Host(fleet, `h${at}`, ports));
     }
-    t.after(() => Promise.all(fleet.hosts.map((host) => host.kill())));
+    t.after(() => Promise.all(fleet.members.map((host) => host.kill())));
     return fleet;
   }
 
   host(name: string | number | undefined): Host {
     const wanted = typeof name === "number" ? `h${name}` : name;
-    return this.hosts.find((host) => host.name === wanted) ?? assert.fail(`no host ${name}`);
+    return this.members.find((host) => host.name === wanted) ?? assert.fail(`no host ${name}`);
+  }
+
+  async leader(): Promise<Host> {
+    const isLed = ({ leader }: FleetStatus) => leader !== undefined && this.host(leader).isRunning;
+    return this.host((await this.until("a leader", isLed)).leader);
   }
 
   get endpoints(): string {
-    return `--endpoints=${this.hosts.map(({ url }) => url).join(",")}`;
+    return `--endpoints=${this.members.map(({ clientUrl }) => clientUrl).join(",")}`;
   }
 
   client(): Client {
-    return connect({ endpoints: this.hosts.map(({ url }) => url), timeoutMs: 30_000 });
+    return connect({
+      endpoints: this.members.map(({ clientUrl }) => clientUrl),
+      timeoutMs: 30_000,
+    });
   }
 
   /** Waits until some host reports a status for which `isReached` holds. */
@@ -146,14 +168,14 @@ export class Fleet {
     let turn = 0;
     const look = async (): Promise<boolean> => {
       await delay(50);
-      const up = this.hosts.filter(({ isUp }) => isUp);
+      const up = this.members.filter(({ isRunning }) => isRunning);
       turn += 1;
       const status = await up[turn % up.length]?.status();
       last = status ?? last;
       return status !== undefined && isReached(status);
     };
     await poll(what, look, WAIT_MS_MAX).catch((error: unknown) => {
-      const logs = this.hosts.map(({ name, server }) => `--- ${name}\n${server?.tail(12) ?? ""}`);
+      const logs = this.members.map(({ name, server }) => `--- ${name}\n${server?.tail(12) ?? ""}`);
       throw new Error(`${String(error)}\n${JSON.stringify(last)}\n${logs.join("\n")}`);
     });
     return last as FleetStatus;
@@ -168,7 +190,7 @@ export class Fleet {
         (status.plan.state === "converged" || status.plan.rule === "no-standby") &&
         [status.voters, status.healthyVoters, members.length].every((count) => count === voters) &&
         status.standbys === standbys &&
-        members.every(({ name }) => this.host(name).isUp)
+        members.every(({ name }) => this.host(name).isRunning)
       );
     });
   }

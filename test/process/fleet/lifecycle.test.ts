@@ -21,18 +21,18 @@ function disaster(directory: string, ...flags: string[]) {
 
 test("fleet: grows from 1 to 3 to 5 hosts, restarts, drains and shrinks under load", async (t) => {
   const fleet = await Fleet.create(t, 5, ["--size=5"]);
-  const first = fleet.host(1).start({ flags: ["--bootstrap-expect=1"] });
+  const first = fleet.host(1).launch({ flags: ["--bootstrap-expect=1"] });
   await fleet.settled(1);
   const load = new Load(t, fleet, "load");
   assert.match(await fleetCtl(fleet, "plan"), /^Blocked \(no-standby\): 1 of 5 voters/);
   assert.equal((await first.page("/fleet/safe-to-stop")).status, 409);
 
-  for (const number of [2, 3]) fleet.host(number).start();
+  for (const number of [2, 3]) fleet.host(number).launch();
   assert.equal((await fleet.settled(3)).failureTolerance, 1);
   // Hosts 4 and 5 are removed first and rejoin later, with their old WAL still in --wal-dir.
   const late = [fleet.host(4), fleet.host(5)];
   const startLate = () =>
-    late.map((host) => host.start({ flags: [`--wal-dir=${host.directory}-wal`] }));
+    late.map((host) => host.launch({ flags: [`--wal-dir=${host.directory}-wal`] }));
   startLate();
   assert.equal((await fleet.settled(5)).failureTolerance, 2);
   assert.equal((await first.page("/fleet/safe-to-stop")).status, 200);
@@ -74,7 +74,7 @@ test("fleet: grows from 1 to 3 to 5 hosts, restarts, drains and shrinks under lo
   );
   assert.deepEqual(order.slice(0, 2).sort(), withRole(three, "standby"));
   assert.deepEqual(order.toSorted(), ["h1", "h2", "h3", "h4", "h5"]);
-  for (const { server } of fleet.hosts) {
+  for (const { server } of fleet.members) {
     await server?.says("starting Holdfast", { times: 2 });
     assert.equal(server?.log.match(/starting Holdfast/g)?.length, 2);
   }
@@ -102,9 +102,9 @@ test("fleet: grows from 1 to 3 to 5 hosts, restarts, drains and shrinks under lo
 
 test("fleet: three members on four hosts heal after every kind of failure", async (t) => {
   const fleet = await Fleet.create(t, 4, ["--size=3", "--bootstrap-expect=3", "--dead-after=3s"]);
-  for (const number of [1, 2]) fleet.host(number).start();
+  for (const number of [1, 2]) fleet.host(number).launch();
   await fleet.until("two hosts wait", ({ plan }) => /waiting for 3 hosts.*h1, h2/.test(plan.text));
-  for (const number of [3, 4]) fleet.host(number).start();
+  for (const number of [3, 4]) fleet.host(number).launch();
   let status: FleetStatus = await fleet.settled(3, 1);
   const { cluster } = status;
   using client = fleet.client();
@@ -117,10 +117,10 @@ test("fleet: three members on four hosts heal after every kind of failure", asyn
   await t.test(
     "fleet: recovers when all hosts are power-cycled and one returns with another address",
     async () => {
-      await Promise.all(fleet.hosts.map((host) => host.kill()));
+      await Promise.all(fleet.members.map((host) => host.kill()));
       const moved = fleet.host(withRole(status, "voter")[0]);
       moved.ports = { ...moved.ports, peer: await freePort() };
-      for (const host of fleet.hosts) host.start();
+      for (const host of fleet.members) host.launch();
       status = await fleet.settled(3, 1);
       assert.deepEqual(status.cluster, cluster);
       assert.deepEqual(status.hosts.find(({ name }) => name === moved.name)?.peerUrls, [
@@ -143,8 +143,8 @@ test("fleet: three members on four hosts heal after every kind of failure", asyn
       assert.deepEqual([status.voters, status.healthyVoters, status.failureTolerance], [3, 2, 0]);
       assert.equal((await fleet.host(status.leader).page("/fleet/safe-to-stop")).status, 409);
       await load.verify();
-      first.start();
-      second.start();
+      first.launch();
+      second.launch();
       status = await fleet.settled(3, 1);
       assert.deepEqual(status.cluster, cluster);
       assert.match(
@@ -174,7 +174,7 @@ test("fleet: three members on four hosts heal after every kind of failure", asyn
         );
       });
       // A wiped host must not bootstrap beside the survivor, although its flags would allow it.
-      replaced.start();
+      replaced.launch();
       await replaced.server?.says(/waiting for the cluster of/);
 
       const declined = await disaster(survivor.directory);
@@ -188,7 +188,7 @@ test("fleet: three members on four hosts heal after every kind of failure", asyn
       await assertKept();
 
       await fleet.settled(3);
-      returning.start();
+      returning.launch();
       status = await fleet.settled(3, 1);
       assert.notEqual(status.cluster?.incarnation, cluster?.incarnation);
       const aside = status.hosts.find(({ name }) => name === returning.name)?.setAside.at(-1) ?? "";

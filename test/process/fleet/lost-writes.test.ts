@@ -28,15 +28,15 @@ test("utl diff: after a disaster in a fleet → tells lost writes from later one
     "--size=3",
     "--election-timeout=2000",
   ]);
-  const [survivor, plain, split] = fleet.hosts as [Host, Host, Host];
+  const [survivor, plain, split] = fleet.members as [Host, Host, Host];
   const walOf = (host: Host): string => `--wal-dir=${host.directory}-wal`;
-  const start = (host: Host): Host => host.start({ flags: host === plain ? [] : [walOf(host)] });
+  const start = (host: Host): Host => host.launch({ flags: host === plain ? [] : [walOf(host)] });
   const clientOf = (host: Host) => {
-    const client = connect({ endpoints: [host.url], timeoutMs: 30_000 });
+    const client = connect({ endpoints: [host.clientUrl], timeoutMs: 30_000 });
     t.after(() => client.close());
     return client.kv;
   };
-  fleet.hosts.forEach(start);
+  fleet.members.forEach(start);
   await fleet.settled(3);
   const kv = clientOf(survivor);
   for (const name of ["same", "expired", "owner", "dropped", "deleted", "config"]) {
@@ -56,7 +56,7 @@ test("utl diff: after a disaster in a fleet → tells lost writes from later one
   await Promise.all([plain.kill(), split.kill()]);
 
   start(survivor);
-  const shell = new Shell(temporaryDirectory("shell"), { ETCDCTL_ENDPOINTS: survivor.url });
+  const shell = new Shell(temporaryDirectory("shell"), { ETCDCTL_ENDPOINTS: survivor.clientUrl });
   let since = "";
   const recover = async (): Promise<boolean> => {
     const { code, stdout } = await shell.run(`holdfast disaster ${survivor.directory} --yes`);
@@ -73,7 +73,7 @@ test("utl diff: after a disaster in a fleet → tells lost writes from later one
   await now.delete("/app/expired");
   await now.delete("/app/dropped");
   [plain, split].forEach(start);
-  await prove(new Operator([{ address: survivor.url }]), "history-fork", {
+  await prove(new Operator([{ address: survivor.clientUrl }]), "history-fork", {
     says: /h1 \(recovered .*served only by h1.*keeping h1 loses 5 writes, and keeping h2, h3 loses 4 writes/,
     async remedy(text) {
       assert.deepEqual(globSync(`${fleet.directory}/*/member.quarantine-*`), []);

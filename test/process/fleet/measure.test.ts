@@ -17,7 +17,7 @@ test(`fleet: resize and restart under ${RATE} writes a second`, { skip }, async 
     "--bootstrap-expect=3",
     "--election-timeout=1000",
   ]);
-  for (const host of fleet.hosts) host.start();
+  for (const host of fleet.members) host.launch();
   await fleet.settled(3, 2);
   for (const words of [["resize", "5"], ["resize", "3"], ["restart"]]) {
     const load = new Load(t, fleet, words.join("-"), RATE);
@@ -36,7 +36,7 @@ test("fleet: time to full redundancy with 100 MB", { skip }, async (t) => {
     `--dead-after=${DEAD_AFTER_MS}ms`,
   ];
   const fleet = await Fleet.create(t, 4, flags);
-  for (const host of fleet.hosts) host.start();
+  for (const host of fleet.members) host.launch();
   const status = await fleet.settled(3, 1);
   using client = fleet.client();
   for (let batch = 0; batch < 250; batch += 1) {
@@ -50,7 +50,7 @@ test("fleet: time to full redundancy with 100 MB", { skip }, async (t) => {
   t.diagnostic(
     `${((performance.now() - startMs - DEAD_AFTER_MS) / 1000).toFixed(1)} s after --dead-after`,
   );
-  const endpoint = fleet.host(withRole(status, "standby")[0]).url;
+  const endpoint = fleet.host(withRole(status, "standby")[0]).clientUrl;
   const { count } = await client.kv.get("\0", {
     fromKey: true,
     countOnly: true,

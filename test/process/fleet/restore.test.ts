@@ -13,7 +13,7 @@ test("fleet: one host's backups are stale, and a standby keeps running → the n
     const own = ["backup-location", "initial-restore-from"].map(
       (f) => `--${f}=${locationOf(host)}`,
     );
-    return host.start({ flags: [...own, "--backup-log-period=100ms"] });
+    return host.launch({ flags: [...own, "--backup-log-period=100ms"] });
   };
   const backedUp = (host: Host, revision: number): Promise<void> =>
     poll(`${host.name} backs up revision ${revision}`, () => {
@@ -47,14 +47,14 @@ test("fleet: the chosen host's snapshot is corrupt → another host with that st
   const fleet = await Fleet.create(t, 2, ["--size=1", "--bootstrap-expect=2"]);
   const locationOf = ({ directory }: Host): string => `${directory}-backups`;
   const start = (host: Host): Host =>
-    host.start({
+    host.launch({
       flags: ["backup-location", "initial-restore-from"].map((f) => `--${f}=${locationOf(host)}`),
     });
   const snapshotsOf = (host: Host): string[] =>
     globSync("*/*_etcd_*.db", { cwd: locationOf(host) }).map((name) =>
       join(locationOf(host), name),
     );
-  const [first, second] = fleet.hosts.map(start) as [Host, Host];
+  const [first, second] = fleet.members.map(start) as [Host, Host];
   await fleet.settled(1, 1);
   await poll("a snapshot", () => snapshotsOf(first).length > 0);
   await Promise.all([first.destroy(), second.destroy()]);
@@ -62,7 +62,7 @@ test("fleet: the chosen host's snapshot is corrupt → another host with that st
   for (const path of snapshotsOf(first))
     writeFileSync(path, readFileSync(path).fill(7, 9000, 9200));
 
-  for (const host of fleet.hosts) start(host);
+  for (const host of fleet.members) start(host);
   await fleet.settled(1, 1);
   assert.match(first.server?.log ?? "", /cannot restore this host's backups.*move that file/);
   assert.match(second.server?.log ?? "", /restored from backups/);

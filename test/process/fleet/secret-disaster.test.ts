@@ -20,11 +20,11 @@ async function loseQuorum(t: TestContext, isFleet: boolean, loss: "destroy" | "k
   const [secret, out] = [join(fleet.directory, "secret"), join(fleet.directory, "app")];
   await pki(["init", secret]);
   await pki(["client", "app", "--cluster-secret-file", secret, "--out", out]);
-  const urlOf = ({ url }: Host): string => url.replace("http:", "https:");
+  const urlOf = ({ clientUrl: url }: Host): string => url.replace("http:", "https:");
   const { program, args } = holdfastCommand();
-  const members = fleet.hosts.map(({ name, peerUrl }) => `${name}=${peerUrl}`);
+  const members = fleet.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`);
   const start = (host: Host): Host =>
-    host.start({
+    host.launch({
       ...(!isFleet && { command: [program, ...args, `--initial-cluster=${members.join()}`] }),
       flags: [
         `--cluster-secret-file=${secret}`,
@@ -43,7 +43,7 @@ async function loseQuorum(t: TestContext, isFleet: boolean, loss: "destroy" | "k
         ),
       WAIT_MS,
     );
-  const [survivor, ...lost] = fleet.hosts.map(start) as [Host, ...Host[]];
+  const [survivor, ...lost] = fleet.members.map(start) as [Host, ...Host[]];
   if (isFleet) await fleet.settled(3);
   await until(survivor, "put key kept", /OK/);
   await Promise.all(lost.map((host) => host[loss]()));
@@ -68,7 +68,7 @@ test("disaster recover: with the cluster secret → the printed commands rebuild
     if (!command.includes("holdfast ctl")) shell.start(command);
     else await poll(command, async () => (await shell.run(command)).code === 0, WAIT_MS);
   }
-  for (const host of fleet.hosts) await until(host, "get key", /kept/);
+  for (const host of fleet.members) await until(host, "get key", /kept/);
 });
 
 test("disaster: in a fleet with the cluster secret → empty hosts join the survivor", {
@@ -81,7 +81,7 @@ test("disaster: in a fleet with the cluster secret → empty hosts join the surv
   await poll(recover, async () => (await shell.run(recover)).code === 0, WAIT_MS);
   lost.forEach(start);
   await fleet.settled(3);
-  for (const host of fleet.hosts) await until(host, "get key", /kept/);
+  for (const host of fleet.members) await until(host, "get key", /kept/);
 });
 
 test("disaster: without agents, with the cluster secret → returning hosts join the survivor", {
@@ -91,5 +91,5 @@ test("disaster: without agents, with the cluster secret → returning hosts join
   await keepDataOf(survivor.directory);
   await until(survivor, "put key recovered", /OK/);
   lost.forEach(start);
-  for (const host of fleet.hosts) await until(host, "get key", /recovered/);
+  for (const host of fleet.members) await until(host, "get key", /recovered/);
 });

@@ -25,9 +25,9 @@ test("pki rotate: a fleet with a standby and authentication, under load → no w
   fleet.peerScheme = "https";
   const path = join(fleet.directory, "secret");
   const pathOf = ({ name }: Host): string => `${path}.${name}`;
-  const urlOf = ({ url }: Host): string => url.replace("http:", "https:");
+  const urlOf = ({ clientUrl: url }: Host): string => url.replace("http:", "https:");
   const start = (host: Host): Host =>
-    host.start({
+    host.launch({
       flags: [
         `--cluster-secret-file=${pathOf(host)}`,
         `--listen-client-urls=${urlOf(host)}`,
@@ -35,12 +35,12 @@ test("pki rotate: a fleet with a standby and authentication, under load → no w
       ],
     });
   await pki(["init", path]);
-  for (const host of fleet.hosts) copyFileSync(path, pathOf(host));
-  fleet.hosts.forEach(start);
+  for (const host of fleet.members) copyFileSync(path, pathOf(host));
+  fleet.members.forEach(start);
   const { hosts } = await fleet.settled(3, 1);
   const standby = fleet.host(hosts.find(({ role }) => role === "standby")?.name);
   const env = { ETCDCTL_CLUSTER_SECRET_FILE: path };
-  const endpoints = fleet.hosts.map(urlOf);
+  const endpoints = fleet.members.map(urlOf);
   const run = async (line: string): Promise<string> => {
     const { code, stdout, stderr } = await ctl(
       [`--endpoints=${endpoints.join()}`, ...line.split(" ")],
@@ -59,7 +59,7 @@ test("pki rotate: a fleet with a standby and authentication, under load → no w
     "load",
     20,
   );
-  const first = fleet.hosts.find((host) => host !== standby) as Host;
+  const first = fleet.members.find((host) => host !== standby) as Host;
   const ask = (command: string, { peerUrl }: Host) =>
     pki([command, "--hosts", peerUrl, "--timeout=60s"], env);
   const rotate = () => ask("rotate", first);
@@ -72,7 +72,7 @@ test("pki rotate: a fleet with a standby and authentication, under load → no w
     );
   for (const step of [1, 2, 3]) {
     await takeStep(step);
-    for (const host of fleet.hosts.filter((one) => one !== standby)) {
+    for (const host of fleet.members.filter((one) => one !== standby)) {
       copyFileSync(path, pathOf(host));
       await delay(BETWEEN_COPIES_MS);
     }
@@ -92,7 +92,7 @@ test("pki rotate: a fleet with a standby and authentication, under load → no w
   t.diagnostic((await ask("status", standby)).stdout);
 
   await takeStep(1);
-  for (const host of fleet.hosts) copyFileSync(path, pathOf(host));
+  for (const host of fleet.members) copyFileSync(path, pathOf(host));
   await first.kill();
   const { stderr } = await ask("rotate", standby);
   assert.match(stderr, new RegExp(`\n  ${first.name} cannot be asked: .*connection refused`));

@@ -17,16 +17,16 @@ test("standby: has another key, could not start a member, or vanishes → health
   const newKey = () =>
     generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
   const key = newKey();
-  const [h1, h2] = fleet.hosts.map((host) => {
+  const [h1, h2] = fleet.members.map((host) => {
     writeFileSync(keyOf(host.name), key);
     const flags = [`--auth-token=jwt,sign-method=EdDSA,priv-key=${keyOf(host.name)}`];
     return { host, flags };
   });
-  h1.host.start({ flags: [...h1.flags, "--bootstrap-expect=1", "--bootstrap-hosts=h1"] });
+  h1.host.launch({ flags: [...h1.flags, "--bootstrap-expect=1", "--bootstrap-hosts=h1"] });
   const witness = join(fleet.directory, "witness");
-  h2.host.start({ flags: [...h2.flags, `--witness-dir=${witness}/h2`] });
+  h2.host.launch({ flags: [...h2.flags, `--witness-dir=${witness}/h2`] });
   await fleet.settled(1, 1);
-  const endpoint = `--endpoints=${h1.host.url}`;
+  const endpoint = `--endpoints=${h1.host.clientUrl}`;
   const untilCodes = async (...words: string[]): Promise<void> => {
     let last = "";
     const isThere = async (): Promise<boolean> => {
@@ -50,7 +50,7 @@ test("standby: has another key, could not start a member, or vanishes → health
   rmSync(witness, { recursive: true, force: true });
   writeFileSync(witness, "not a directory");
   await untilCodes("standby-unfit");
-  const operator = new Operator([{ address: h1.host.url }]);
+  const operator = new Operator([{ address: h1.host.clientUrl }]);
   await prove(operator, "h2 standby-unfit", { remedy: () => rmSync(witness) });
   await untilCodes();
 
@@ -64,7 +64,7 @@ test("standby: has another key, could not start a member, or vanishes → health
   await untilCodes("standby-missing");
   // The fleet record remembers it.
   await h1.host.kill();
-  h1.host.start({ flags: h1.flags });
+  h1.host.launch({ flags: h1.flags });
   await fleet.settled(1, 0);
   await untilCodes("standby-missing");
   await prove(operator, "h2 standby-missing", {

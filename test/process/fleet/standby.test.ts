@@ -11,29 +11,31 @@ import { Fleet } from "./harness.ts";
 test("fleet: hosts without a member", async (t) => {
   const fleet = await Fleet.create(t, 2, ["--size=1", "--bcrypt-cost=4"]);
   const [voter, standby] = [fleet.host(1), fleet.host(2)];
-  const urls = `${standby.url},${standby.url.replace("http", "https")}`;
-  standby.start({ flags: ["--auto-tls", `--listen-client-urls=${urls}`] });
+  const urls = `${standby.clientUrl},${standby.clientUrl.replace("http", "https")}`;
+  standby.launch({ flags: ["--auto-tls", `--listen-client-urls=${urls}`] });
   await poll("the standby listens", async () => (await standby.page("/livez")).status === 200);
 
   await t.test(
     "standby: /version does not guess the cluster version before the host has a cluster",
     async () => {
-      await assert.rejects(http(`${standby.url}/version`, "GET", undefined, PROBE_MS_MAX));
+      await assert.rejects(http(`${standby.clientUrl}/version`, "GET", undefined, PROBE_MS_MAX));
     },
   );
 
-  voter.start({ flags: ["--bootstrap-expect=1"] });
+  voter.launch({ flags: ["--bootstrap-expect=1"] });
   await fleet.settled(1, 1);
 
   await t.test("a standby serves /version and /livez, but disconnects key requests", async () => {
     await poll("it knows the version", async () => (await standby.page("/version")).status === 200);
     const [own, members] = await Promise.all(
-      [standby, voter].map(async ({ url }) => JSON.parse((await http(`${url}/version`)).body)),
+      [standby, voter].map(async ({ clientUrl: url }) =>
+        JSON.parse((await http(`${url}/version`)).body),
+      ),
     );
     assert.match(own.etcdcluster, /^3\./);
     assert.deepEqual([own.etcdserver, own.etcdcluster], [members.etcdserver, members.etcdcluster]);
     for (const path of ["/v2/keys/a", "/v3/kv/range", "/v3beta/watch"]) {
-      await assert.rejects(http(standby.url + path), path);
+      await assert.rejects(http(standby.clientUrl + path), path);
     }
     assert.equal((await standby.page("/livez/serializable_read")).status, 200);
     assert.match((await standby.page("/readyz")).body, /^\[-\]member failed: /);
@@ -42,7 +44,7 @@ test("fleet: hosts without a member", async (t) => {
   await t.test(
     "a standby answers health and fleet status, with a member's permissions",
     async () => {
-      const at = ({ url }: typeof voter, line: string) =>
+      const at = ({ clientUrl: url }: typeof voter, line: string) =>
         ctl([`--endpoints=${url}`, ...line.split(" ")]);
       const health = await at(standby, "health");
       assert.equal(health.code, 0, health.stdout + health.stderr);
@@ -51,7 +53,7 @@ test("fleet: hosts without a member", async (t) => {
 
       for (const line of ["user add root:secret", "user grant-role root root", "auth enable"])
         assert.equal((await at(voter, line)).code, 0);
-      const page = JSON.parse((await http(`${standby.url}/health/cluster`)).body);
+      const page = JSON.parse((await http(`${standby.clientUrl}/health/cluster`)).body);
       assert.deepEqual(page, { needs: "user", isRelayed: true });
       assert.equal((await http(`${voter.peerUrl}/health/cluster`)).status, 400);
       assert.match((await at(standby, "health")).stderr, /needs credentials/);
@@ -83,9 +85,9 @@ test("fleet: hosts without a member", async (t) => {
     async () => {
       await Promise.all([standby.destroy(), voter.server?.stop()]);
       cpSync(voter.directory, standby.directory, { recursive: true });
-      voter.start();
+      voter.launch();
       await fleet.settled(1);
-      standby.start({ flags: ["--host-id=id-h1"] });
+      standby.launch({ flags: ["--host-id=id-h1"] });
       const named = /h1 \(\S+\) and h2 \(\S+\) have the same host id/;
       await voter.server?.says(named);
       const { hosts } = await fleet.until("the clone is empty", (status) =>

@@ -73,7 +73,7 @@ class Move {
   }
 
   get voters(): Host[] {
-    return this.fleet.hosts.slice(0, 3);
+    return this.fleet.members.slice(0, 3);
   }
 
   launch(host: Host, stage: Stage): void {
@@ -83,7 +83,7 @@ class Move {
     const members = this.voters.map(({ name, ports }) => `${name}=${url(ports.peer)}`).join();
     const { program, args } = holdfastCommand();
     this.fleet.peerScheme = scheme;
-    host.start({
+    host.launch({
       ...(!this.#isFleet && {
         command: [program, ...args, ...TIMING, `--initial-cluster=${members}`],
       }),
@@ -99,9 +99,10 @@ class Move {
 
   async ready(host: Host): Promise<void> {
     const path = this.voters.includes(host) ? "/readyz" : "/livez";
-    const logs = () => this.fleet.hosts.map(({ name, server }) => `--- ${name}\n${server?.tail()}`);
+    const logs = () =>
+      this.fleet.members.map(({ name, server }) => `--- ${name}\n${server?.tail()}`);
     const isReady = async (): Promise<boolean> => {
-      assert.ok(host.isUp, host.server?.tail());
+      assert.ok(host.isRunning, host.server?.tail());
       return (await host.page(path)).status === 200;
     };
     await poll(`${host.name} is ready`, isReady, WAIT_MS_MAX).catch((error: Error) =>
@@ -109,7 +110,7 @@ class Move {
     );
   }
 
-  async restart(stage: Stage, hosts = this.fleet.hosts): Promise<void> {
+  async restart(stage: Stage, hosts = this.fleet.members): Promise<void> {
     for (const host of hosts) {
       await host.server?.stop();
       this.launch(host, stage);
@@ -164,7 +165,7 @@ for (const [kind, isFleet] of Object.entries({ fleet: true, "static cluster": fa
     }, async (t) => {
       const move = await Move.start(t, isFleet, hasCa);
       const { oldFiles, newFiles, fleet } = move;
-      const [first, ...others] = fleet.hosts as [Host, ...Host[]];
+      const [first, ...others] = fleet.members as [Host, ...Host[]];
       const flat = (text: string): string => text.replaceAll(/\s+/g, " ");
       const members = flat((await move.ctl(oldFiles, "member", "list")).stdout);
       let stopOld = move.load(t, "old", oldFiles);

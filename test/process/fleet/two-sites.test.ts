@@ -77,7 +77,7 @@ test("two sites: a switchover, then the loss of the voters' site and its return"
       );
       west.forEach(sites.start);
       await sites.settledAt(east);
-      const { kvs } = await client.kv.get("leased", { endpoint: west[0].url });
+      const { kvs } = await client.kv.get("leased", { endpoint: west[0].clientUrl });
       assert.equal(kvs[0]?.lease, lease);
     },
   );

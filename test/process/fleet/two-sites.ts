@@ -12,10 +12,10 @@ const WAIT_TIMEOUT_MS = 180_000;
 export async function startTwoSites(t: TestContext, size: number) {
   const flags = [`--size=${size}`, `--bootstrap-expect=${size}`, "--election-timeout=2000"];
   const fleet = await Fleet.create(t, 2 * size, [...flags, "--voter-zones=east"]);
-  const [east, west] = [fleet.hosts.slice(0, size), fleet.hosts.slice(size)];
+  const [east, west] = [fleet.members.slice(0, size), fleet.members.slice(size)];
   const start = (host: Host): Host =>
-    host.start({ flags: [`--zone=${east.includes(host) ? "east" : "west"}`] });
-  const ETCDCTL_ENDPOINTS = fleet.hosts.map(({ url }) => url).join();
+    host.launch({ flags: [`--zone=${east.includes(host) ? "east" : "west"}`] });
+  const ETCDCTL_ENDPOINTS = fleet.members.map(({ clientUrl: url }) => url).join();
   const run = (command: string, env = {}) =>
     new Shell(temporaryDirectory("shell"), { ETCDCTL_ENDPOINTS, ...env }).run(
       command,
@@ -31,7 +31,7 @@ export async function startTwoSites(t: TestContext, size: number) {
         withRole(healthy, "replica").length === size
       );
     });
-  fleet.hosts.forEach(start);
+  fleet.members.forEach(start);
   await settledAt(east);
   return {
     ...{ fleet, east, west, start, run, settledAt },

@@ -267,7 +267,7 @@ export async function removeMember(
   other = site.hosts.find((each) => each !== host)!,
 ): Promise<void> {
   const section = "cluster.md: Remove a member";
-  if ((await site.health()).leader === `h${host}`) {
+  if ((await site.cluster.leader()).name === `h${host}`) {
     await site.sh(
       command(section, "move-leader", { ID_OF_ANOTHER_MEMBER: await site.idOf(other) }),
     );

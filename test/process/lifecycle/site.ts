@@ -12,6 +12,12 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Prng } from "#base";
 import type { Finding } from "#runbook";
+import {
+  awaitLeader,
+  initialCluster,
+  type TestCluster,
+  type TestMember,
+} from "../../support/harness/cluster-interface.ts";
 import { etcdBinaries } from "../../support/harness/etcd-binaries.ts";
 import { holdfastCommand, probe, ROOT } from "../../support/harness/process.ts";
 import { checkOutRelease } from "../../support/harness/release.ts";
@@ -82,6 +88,35 @@ export class Site extends Shell implements Setup {
 
   get members(): number {
     return this.hosts.length;
+  }
+
+  /** The voters, as every harness offers them. */
+  get cluster(): TestCluster {
+    const members = this.hosts.map((host) => this.member(host));
+    let health: Promise<Health> | undefined;
+    const ask = async ({ name }: TestMember) => {
+      health ??= this.health().finally(() => (health = undefined));
+      return { isLeader: (await health).leader === name };
+    };
+    return { members, leader: () => awaitLeader({ members }, ask) };
+  }
+
+  /** Each action is a shell command, so that a failed run can be printed as a script. */
+  member(host: number): TestMember {
+    const name = `h${host}`;
+    const isRunning = (): boolean => this.isRunning(host);
+    return {
+      name,
+      clientUrl: this.url(host, 2379),
+      peerUrl: this.url(host, 2380),
+      get isRunning() {
+        return isRunning();
+      },
+      launch: () => this.sh(`host start ${name}`),
+      ready: () => this.ready(host),
+      stop: () => this.sh(`host stop ${name}`),
+      kill: () => this.sh(`host kill ${name}`),
+    };
   }
 
   get tls(): string | undefined {
@@ -194,7 +229,7 @@ export class Site extends Shell implements Setup {
 
   get initialCluster(): string {
     const listed = has(this, "fleet") ? this.hosts : this.servers;
-    return listed.map((each) => `h${each}=${this.url(each, 2380)}`).join();
+    return initialCluster(listed.map((each) => this.member(each)));
   }
 
   /** The flags that name a host and its cluster. */
@@ -276,8 +311,9 @@ export class Site extends Shell implements Setup {
   /** Starts the hosts together, and waits until they serve. */
   async start(hosts: readonly number[], changes = ""): Promise<void> {
     for (const host of hosts) await this.configure(host, changes);
-    await this.sh(...hosts.map((host) => `host start h${host}`));
-    for (const host of hosts) await this.ready(host);
+    const members = hosts.map((host) => this.member(host));
+    for (const member of members) await member.launch();
+    for (const member of members) await member.ready();
   }
 
   /** A standby is never ready, so it only has to be alive. */
@@ -305,7 +341,7 @@ export class Site extends Shell implements Setup {
   }
 
   async restart(host: number, changes = ""): Promise<void> {
-    await this.sh(`host stop h${host}`);
+    await this.member(host).stop();
     await this.start([host], changes);
   }
 

@@ -46,7 +46,7 @@ export class Scene {
   readonly hosts: readonly Host[];
   readonly mode: Mode;
 
-  constructor({ hosts }: Fleet, mode: Mode) {
+  constructor({ members: hosts }: Fleet, mode: Mode) {
     this.hosts = hosts;
     this.mode = mode;
   }
@@ -59,7 +59,7 @@ export class Scene {
     const { program, args } = holdfastCommand();
     const cluster = `--initial-cluster=${listOf(this.hosts)}`;
     const command = this.mode === "agents" ? undefined : [program, ...args, cluster, ...TIMING];
-    host.start({ command, flags: [`--wal-dir=${walOf(host)}`, ...flags] });
+    host.launch({ command, flags: [`--wal-dir=${walOf(host)}`, ...flags] });
   }
 
   async kill(...hosts: Host[]): Promise<void> {
@@ -106,12 +106,12 @@ export class Scene {
     return this.operator().run(`holdfast disaster recover ${directories} --yes`);
   }
 
-  client({ url }: Host, timeoutMs = WAIT_MS): Client {
+  client({ clientUrl: url }: Host, timeoutMs = WAIT_MS): Client {
     return connect({ endpoints: [url], timeoutMs });
   }
 
   operator(...hosts: Host[]): Operator {
-    return new Operator(hosts.map(({ url }) => ({ address: url })));
+    return new Operator(hosts.map(({ clientUrl: url }) => ({ address: url })));
   }
 
   ready(host: Host): Promise<void> {
@@ -145,7 +145,7 @@ export class Scene {
   async whole(keys: readonly string[]): Promise<void> {
     const membersOn = async (host: Host): Promise<string> =>
       (await host.page("/readyz")).status === 200
-        ? (await ctl([`--endpoints=${host.url}`, "member", "list"])).stdout
+        ? (await ctl([`--endpoints=${host.clientUrl}`, "member", "list"])).stdout
         : "";
     const isWhole = async (): Promise<boolean> => {
       const lists = await Promise.all(this.hosts.map(membersOn));

@@ -35,7 +35,7 @@ inBothModes(
       async remedy() {
         await scene.assertRefuses(h3);
         await scene.put(h1, "/later");
-        const { stdout } = await ctl(["health", `--endpoints=${h3.url},${h1.url}`]);
+        const { stdout } = await ctl(["health", `--endpoints=${h3.clientUrl},${h1.clientUrl}`]);
         assert.match(stdout, /h[12] .*leader[^]*`holdfast disaster`/);
         await keepDataOf(h1.directory);
       },

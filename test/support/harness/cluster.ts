@@ -7,6 +7,14 @@ import { spawn } from "node:child_process";
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { METHODS, TestClient } from "./client.ts";
+import {
+  awaitLeader,
+  initialCluster,
+  memberFlags,
+  startAll,
+  type TestCluster,
+  type TestMember,
+} from "./cluster-interface.ts";
 import type { EtcdSeries } from "./etcd-binaries.ts";
 import type * as m from "./messages.ts";
 import { LoopbackNetwork, type Network, type Place } from "./network.ts";
@@ -50,7 +58,7 @@ export interface ClusterOptions {
 }
 
 /** One member: an address, a data directory, and at most one process. */
-export class ClusterMember {
+export class ClusterMember implements TestMember {
   /** Whether the next start runs etcd or Holdfast. */
   kind: Kind;
   /** The sources that the next start runs (`checkOutRelease`); undefined for this checkout. */
@@ -85,14 +93,9 @@ export class ClusterMember {
     this.#env = options.env;
     this.root = options.root;
     this.#series = options.series;
-    const { clientUrl, peerUrl } = this;
+    const listenPeerUrl = `http://${place.peerHost}:${place.listenPeerPort ?? place.peerPort}`;
     this.#flags = [
-      ["--name", name],
-      ["--data-dir", this.dataDirectory],
-      ["--listen-client-urls", clientUrl],
-      ["--advertise-client-urls", clientUrl],
-      ["--listen-peer-urls", `http://${place.peerHost}:${place.listenPeerPort ?? place.peerPort}`],
-      ["--initial-advertise-peer-urls", peerUrl],
+      memberFlags(this, this.dataDirectory, listenPeerUrl),
       ["--initial-cluster", options.initialCluster],
       ["--initial-cluster-state", options.state],
       kind === "etcd" ? ["--logger", "zap"] : [],
@@ -144,6 +147,10 @@ export class ClusterMember {
     const directory = { path: this.dataDirectory, isOurs: true };
     this.#server = new Server(this.kind, child, directory, ports, place.clientHost);
     return this.#server;
+  }
+
+  ready(): Promise<void> {
+    return this.server.ready();
   }
 
   /** Starts the process and waits until it serves linearizable reads. */
@@ -220,7 +227,7 @@ function peerUrlOf(place: Place): string {
   return `http://${place.peerHost}:${place.peerPort}`;
 }
 
-export class ProcessCluster {
+export class ProcessCluster implements TestCluster<ClusterMember> {
   readonly kind: Kind;
   readonly #options: ClusterOptions;
   readonly #network: Network;
@@ -242,11 +249,13 @@ export class ProcessCluster {
       for (let i = 0; i < options.members; i += 1) {
         places.push([cluster.#nextName(), await cluster.#network.place()]);
       }
-      const initial = places.map(([name, place]) => `${name}=${peerUrlOf(place)}`).join(",");
+      const initial = initialCluster(
+        places.map(([name, place]) => ({ name, peerUrl: peerUrlOf(place) })),
+      );
       for (const [name, place] of places) {
         cluster.#members.push(cluster.#make(name, place, initial, "new"));
       }
-      await Promise.all(cluster.#members.map((member) => member.start()));
+      await startAll(cluster.#members);
       return cluster;
     } catch (error) {
       await cluster.dispose();
@@ -262,16 +271,16 @@ export class ProcessCluster {
   #make(
     name: string,
     place: Place,
-    initialCluster: string,
+    initial: string,
     state: "new" | "existing",
     kind = this.kind,
   ): ClusterMember {
-    const { options } = { options: this.#options };
+    const options = this.#options;
     const parent = options.directoryOf?.(name) || temporaryDirectory(kind);
     mkdirSync(parent, { recursive: true });
     return new ClusterMember(kind, name, place, {
       directory: join(parent, "data"),
-      initialCluster,
+      initialCluster: initial,
       state,
       env: { ...THREAD_POOL_ENV, ...options.env },
       root: options.root,
@@ -305,32 +314,12 @@ export class ProcessCluster {
     return member;
   }
 
-  /** Waits for a member that reports itself as leader in the highest term that any reports. */
-  async leader(deadlineMs = LEADER_MS_MAX): Promise<ClusterMember> {
-    let found: ClusterMember | undefined;
-    await poll(
-      "a leader",
-      async () => {
-        found = await this.#leaderNow();
-        return found !== undefined;
-      },
-      deadlineMs,
-    );
-    return found as ClusterMember;
-  }
-
-  async #leaderNow(): Promise<ClusterMember | undefined> {
-    const running = this.running;
-    const answers = await Promise.all(running.map((member) => member.status()));
-    let term = 0n;
-    let leader: ClusterMember | undefined;
-    answers.forEach((status, index) => {
-      if (status?.header === undefined || status.raftTerm < term) return;
-      if (status.raftTerm > term) leader = undefined;
-      term = status.raftTerm;
-      if (status.leader === status.header.memberId) leader = running[index];
-    });
-    return leader;
+  leader(deadlineMs?: number): Promise<ClusterMember> {
+    const ask = async (member: ClusterMember) => {
+      const { header, leader, raftTerm: term } = (await member.status()) ?? {};
+      return header && { isLeader: leader === header.memberId, term: term ?? 0n };
+    };
+    return awaitLeader(this, ask, deadlineMs);
   }
 
   async followers(): Promise<ClusterMember[]> {

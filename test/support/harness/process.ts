@@ -9,6 +9,7 @@ import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { initialCluster, memberFlags } from "./cluster-interface.ts";
 import { COMPARED_SERIES, etcdBinaries, type EtcdSeries } from "./etcd-binaries.ts";
 import { IS_IDLE } from "./long-suite.ts";
 import { freePort } from "./ports.ts";
@@ -343,17 +344,12 @@ export function serverCommand(
 }
 
 function flagsFor(kind: Kind, directory: string, ports: Ports): string[] {
-  const client = `http://127.0.0.1:${ports.client}`;
-  const peer = `http://127.0.0.1:${ports.peer}`;
-  const flags = [
-    ["--name", "default"],
-    ["--data-dir", directory],
-    ["--listen-client-urls", client],
-    ["--advertise-client-urls", client],
-    ["--listen-peer-urls", peer],
-    ["--initial-advertise-peer-urls", peer],
-    ["--initial-cluster", `default=${peer}`],
-  ].flat();
+  const member = {
+    name: "default",
+    clientUrl: `http://127.0.0.1:${ports.client}`,
+    peerUrl: `http://127.0.0.1:${ports.peer}`,
+  };
+  const flags = [...memberFlags(member, directory), "--initial-cluster", initialCluster([member])];
   if (kind === "etcd") flags.push("--logger", "zap");
   return flags;
 }
