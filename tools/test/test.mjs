@@ -57,8 +57,8 @@ const COMPARISONS = {
   // Without `ctl`: the first alpha's etcdctl has connection errors that etcd has since taken back.
   3.8: /^test\/external\/compat\/(etcdctl|differential|hashkv|membership|restore)/,
 };
-/** Test files run at once on CI's two cores. Those of the full tier wait for half of their time. */
-const CONCURRENCY = { idle: 1, full: 4, simulations: 2, other: 3 };
+/** Test files run at once on CI's two cores. Tests of processes wait for half of their time. */
+const CONCURRENCY = { idle: 1, full: 4, long: 4, simulations: 2, other: 3 };
 /** Most objects of a simulation are short-lived, so a large young generation halves the GC cost. */
 const SIMULATION_OPTIONS = "--max-semi-space-size=64 --require=./tools/test/untracked-promises.cjs";
 /** A test file that runs longer than this is considered hung. */
@@ -124,21 +124,29 @@ function select(patterns) {
   return { files: all, names: patterns.map((pattern) => `--test-name-pattern=${pattern}`) };
 }
 
-/**
- * Runs the files with `args`, and returns the exit code. With `--passed`, it leaves out those that
- * the list at that path plus `suffix` names, and adds to the list those that pass.
- */
-async function runFiles(args, paths, moreEnv, suffix) {
-  const list = passedPath === undefined ? undefined : passedPath + suffix;
+/** With `--passed`: the list of files that have passed, to which a run adds. */
+function passedList(suffix) {
+  return passedPath === undefined ? undefined : passedPath + suffix;
+}
+
+/** Leaves out the files that passed in an earlier run. */
+function notPassed(paths, suffix = "") {
+  const list = passedList(suffix);
   const done = list !== undefined && existsSync(list) ? readFileSync(list, "utf8").split("\n") : [];
   const left = paths.filter((path) => !done.includes(path));
   if (left.length < paths.length) {
     say(`${paths.length - left.length} test files passed in an earlier run`);
   }
+  return left;
+}
+
+/** Runs the files with `args`, and returns the exit code. */
+async function runFiles(args, paths, moreEnv, suffix) {
   // Without files, the runner would look for them by itself.
-  if (left.length === 0) return 0;
-  const all = ["--test", ...args, ...left];
-  return await runInForeground(nodePath(), all, { ...env, ...moreEnv, PASSED_FILE: list });
+  if (paths.length === 0) return 0;
+  const all = ["--test", ...args, ...paths];
+  const PASSED_FILE = passedList(suffix);
+  return await runInForeground(nodePath(), all, { ...env, ...moreEnv, PASSED_FILE });
 }
 
 function reporter(name, to) {
@@ -163,18 +171,24 @@ function take(path) {
 async function runSimulations(paths, others) {
   if (paths.length === 0) return 0;
   const directory = join(batches, "simulations");
+  mkdirSync(directory, { recursive: true });
   // Those of test/simulated/sim/ take longest, so they must not come last.
-  const batched = batchTests(paths.toReversed(), directory);
+  const batched = values.long ? paths : batchTests(paths.toReversed(), directory);
   const [report, skipped, times] = ["report", "skips", "times"].map((one) => join(directory, one));
   const args = [
-    ...limitsOf(CONCURRENCY.simulations, FILE_MINUTES_MAX.simulations),
+    ...limitsOf(CONCURRENCY.simulations, FILE_MINUTES_MAX[values.long ? "long" : "simulations"]),
     ...reporter("spec", report),
+    ...(values.long ? reporter("./tools/test/progress-reporter.mjs", "stdout") : []),
     ...reporter("./tools/test/skip-reporter.mjs", skipped),
     ...reporter("./tools/test/time-reporter.mjs", times),
   ];
   const NODE_OPTIONS = `${env.NODE_OPTIONS ?? ""} ${SIMULATION_OPTIONS}`;
   const words = ["-n", "10", nodePath(), "--test", ...args, ...names, ...batched];
-  const exitCode = await runInForeground("nice", words, { ...env, NODE_OPTIONS });
+  const exitCode = await runInForeground("nice", words, {
+    ...env,
+    NODE_OPTIONS,
+    PASSED_FILE: passedList(""),
+  });
   await others;
   process.stdout.write(take(report));
   appendFileSync(skipFile, take(skipped));
@@ -242,10 +256,13 @@ const reporters = [
   ...reporter("./tools/test/time-reporter.mjs", timesFile),
 ];
 const batches = join(".cache", `batches-${process.pid}`);
-const simulations = suite === "full" ? files.filter(isSimulation) : [];
-const rest = files.filter((path) => !simulations.includes(path));
-// In the long suite a single file can take minutes.
-const runnerFiles = values.long || values.idle ? rest : batchTests(rest, batches);
+const left = notPassed(files);
+const simulations = suite === "full" || suite === "long" ? left.filter(isSimulation) : [];
+const rest = left.filter((path) => !simulations.includes(path));
+// In the long suite a file of the full tier can take minutes, and is worth resuming after.
+const alone = rest.filter((path) => values.idle || (values.long && tierOf(path) === "full"));
+const shared = rest.filter((path) => !alone.includes(path));
+const runnerFiles = [...batchTests(shared, batches), ...alone];
 let timer;
 if (values.minutes !== undefined) {
   const minutes = Number(values.minutes);
@@ -263,7 +280,8 @@ const running = runFiles([...limits, ...reporters, ...names], runnerFiles, {}, "
 const simulationsCode = await runSimulations(simulations, running);
 let code = (await running) || simulationsCode;
 // The simulations' report has pushed these out of sight.
-if (simulations.length > 0 && rest.length > 0) process.stdout.write(readFileSync(failuresFile));
+if (simulations.length > 0 && rest.length > 0 && !values.long)
+  process.stdout.write(readFileSync(failuresFile));
 // The long suite repeats the differential tests with the oldest and the newest etcd.
 const isRepeated = suite === "long" && env.COMPARE_WITH === undefined;
 for (const [series, pattern] of isRepeated ? Object.entries(COMPARISONS) : []) {
@@ -271,7 +289,12 @@ for (const [series, pattern] of isRepeated ? Object.entries(COMPARISONS) : []) {
   if (code !== 0 || compared.length === 0) continue;
   say(`COMPARE_WITH=${series}`);
   const again = [...limits, ...shownReporters, ...names];
-  code = await runFiles(again, compared, { COMPARE_WITH: series }, `-${series}`);
+  code = await runFiles(
+    again,
+    notPassed(compared, `-${series}`),
+    { COMPARE_WITH: series },
+    `-${series}`,
+  );
 }
 clearTimeout(timer);
 rmSync(batches, { recursive: true, force: true });
