@@ -2,7 +2,9 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import {
+  appendFileSync,
   closeSync,
+  existsSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -70,6 +72,8 @@ interface Stage {
   readonly failure: RegExp;
   /** Its flag for a file that records what has passed, which a resumed run leaves out. */
   readonly resumeFlag?: string;
+  /** Earlier stages that run some of its test files. It does not repeat those that passed there. */
+  readonly follows?: readonly string[];
 }
 
 const TESTS = {
@@ -95,6 +99,12 @@ const SOAK: Stage = {
   summary: /^(load|faults|threads|memory|descriptors|disk|problem)\b/,
   failure: /^problem\b/,
 };
+/** It demands the speed of an idle machine, so it runs before all others. */
+const TIME_LIMITS: Stage = {
+  name: "time-limits",
+  command: `tools/test/test.mjs --idle --long --strict --scale ${scale} --seed ${seed}`,
+  ...TESTS,
+};
 const STAGES: readonly Stage[] = [
   {
     name: "upgrades",
@@ -104,6 +114,7 @@ const STAGES: readonly Stage[] = [
   {
     name: "long-suite",
     command: `tools/test/test.mjs --long --strict --scale ${scale} --seed ${seed}`,
+    follows: [TIME_LIMITS.name, "upgrades"],
     ...TESTS,
   },
   {
@@ -135,7 +146,7 @@ const SIMULATED_STAGES: readonly Stage[] = [
     command: `test/simulated/sim/main.ts --disk-loss --seed ${seed} --runs ${runs} --quiet`,
     ...SIMULATION,
   },
-  ...["faults", "hardware", "forks", "mistakes", "disaster"].map((kind) => ({
+  ...["faults", "hardware", "forks", "mistakes", "mishaps", "disaster"].map((kind) => ({
     name: kind === "faults" ? "fleet" : `fleet-${kind}`,
     command: `test/simulated/fleet/sim-main.ts ${seed} ${runs} ${kind}`,
     summary: /^seed /,
@@ -156,11 +167,6 @@ const SIMULATED_STAGES: readonly Stage[] = [
 ];
 /** These demand the speed of an idle machine, so they run after all others, one at a time. */
 const IDLE_STAGES: readonly Stage[] = [
-  {
-    name: "time-limits",
-    command: `tools/test/test.mjs --idle --long --strict --scale ${scale} --seed ${seed}`,
-    ...TESTS,
-  },
   {
     name: "conformance",
     command: "test/standalone/conformance/main.ts",
@@ -192,7 +198,9 @@ const IDLE_STAGES: readonly Stage[] = [
   },
 ];
 
-const names = [...STAGES, ...SIMULATED_STAGES, SOAK, ...IDLE_STAGES].map(({ name }) => name);
+const names = [TIME_LIMITS, ...STAGES, ...SIMULATED_STAGES, SOAK, ...IDLE_STAGES].map(
+  ({ name }) => name,
+);
 const chosen = flags.only?.split(",") ?? names;
 if (!chosen.every((name) => names.includes(name)))
   misused(`the stages are ${names.join(", ")}`, USAGE);
@@ -230,6 +238,14 @@ function follow(path: string, { name, failure }: Stage): () => string[] {
   };
 }
 
+/** Adds the test files that passed in one stage, and the findings that they proved, to another's. */
+function takeOverPassed(from: string, to: string): void {
+  for (const suffix of [".passed", ".passed-proofs"]) {
+    const source = join(directory, from + suffix);
+    if (existsSync(source)) appendFileSync(join(directory, to + suffix), readFileSync(source));
+  }
+}
+
 async function run(stage: Stage): Promise<void> {
   const { name, command, summary } = stage;
   const attempts = attemptsAt(name);
@@ -250,6 +266,7 @@ async function run(stage: Stage): Promise<void> {
   };
   const args = command.split(" ");
   if (stage.resumeFlag) args.push(stage.resumeFlag, join(directory, `${name}.passed`));
+  for (const earlierStage of stage.follows ?? []) takeOverPassed(earlierStage, name);
   const child = spawn(process.execPath, args, { cwd: ROOT, env, stdio: ["ignore", log, log] });
   if (SIMULATED_STAGES.includes(stage) && child.pid !== undefined)
     setPriority(child.pid, constants.priority.PRIORITY_LOW);
@@ -268,6 +285,7 @@ async function runInTurn(stages: readonly Stage[]): Promise<void> {
   for (const stage of stages) await run(stage);
 }
 
+await run(TIME_LIMITS);
 await Promise.all([STAGES, SIMULATED_STAGES, [SOAK]].map(runInTurn));
 await runInTurn(IDLE_STAGES);
 
