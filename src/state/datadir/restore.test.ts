@@ -19,8 +19,14 @@ import {
   revisionKey,
   timers,
 } from "../../../test/support/fixtures/datadir.ts";
+import { loseUnsynced } from "../../../test/support/fixtures/power-loss.ts";
 import { pathsOf } from "./layout.ts";
-import { checkRestorePlace, restoreSnapshot, type RestoreOptions } from "./restore.ts";
+import {
+  checkRestorePlace,
+  discardRestore,
+  restoreSnapshot,
+  type RestoreOptions,
+} from "./restore.ts";
 import { migrateAuthMode, readAuthMode } from "#auth";
 
 const SNAPSHOT = "/s.db";
@@ -117,6 +123,16 @@ test("restoreSnapshot: power loss leaves either a complete member or a directory
     assert.deepEqual(backend.applied, { index: 3, term: 1 }, `step ${step}`);
     assert.equal(backend.storedRows("key"), 50);
   }
+});
+
+test("restoreSnapshot: a power loss after it has resolved → the member can start (UT-04)", async () => {
+  const disk = new SimulatedDisk();
+  disk.place(SNAPSHOT, await sample());
+  await restoreSnapshot(options(disk));
+  loseUnsynced(disk);
+  const { wal, store } = await openDataDirectory(disk, "/data");
+  assert.ok(await walExists(disk, wal));
+  assert.equal((await openDiskBackend(disk, store)).storedRows("key"), 50);
 });
 
 test("restoreSnapshot: a disk error leaves nothing behind", async () => {

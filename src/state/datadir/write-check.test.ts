@@ -11,6 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { SimulatedDisk } from "#fakes";
 import { hostDisk } from "#host";
 import { entryName } from "./layout.ts";
 import { isVacant } from "./vacancy.ts";
@@ -51,6 +52,15 @@ test("write check: the directory looks unchanged to a program that copies it", a
     assert.deepEqual([check.problem(0), readdirSync(root)], [undefined, []]);
     assert.equal(statSync(root).mtimeMs === 1_000, isUnchanged);
   }
+});
+
+test("write check: only the page cache accepts writes → reported", async () => {
+  const disk = new SimulatedDisk();
+  disk.failNext("sync", "EIO");
+  const check = new WriteCheck(disk, ["/"], 0);
+  check.tick(0);
+  await check.idle();
+  assert.match(check.problem(0) ?? "", /EIO/);
 });
 
 test("write check: the disk hangs → reported after ten seconds, with one request outstanding", () => {

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { alignedBuffer } from "#base";
+import { WatchedDirectory } from "../../../../test/support/fixtures/power-loss.ts";
 import { hostDisk, withoutSync } from "./disk.ts";
 
 function temporary(): { path: string; [Symbol.dispose](): void } {
@@ -108,6 +109,24 @@ test("hostDisk: a large write and read are complete", async () => {
   const into = Buffer.alloc(bytes.length);
   assert.equal(await file.read(into, 0), bytes.length);
   assert.ok(into.equals(bytes));
+  await file.close();
+});
+
+test("hostDisk: a power loss after each kind of durable write → the file has the data", async (t) => {
+  const directory = await WatchedDirectory.make(t);
+  const file = await hostDisk.open(join(directory.path, "a"), "create");
+  await hostDisk.syncDirectory(directory.path);
+  const page = alignedBuffer(4096);
+  const writes = [
+    () => file.write(page, 0).then(() => file.sync()),
+    () => file.writeDurable(page, 0),
+    () => file.writeUncached?.(page, 0),
+  ];
+  for (const [at, write] of writes.entries()) {
+    page.fill(at + 1);
+    await write();
+    assert.ok(readFileSync(join(directory.afterPowerLoss(), "a")).equals(page), `write ${at}`);
+  }
   await file.close();
 });
 
