@@ -135,6 +135,24 @@ test("restoreSnapshot: a power loss after it has resolved → the member can sta
   assert.equal((await openDiskBackend(disk, store)).storedRows("key"), 50);
 });
 
+/** Regression: the mark was gone and the WAL was back, so the next start had a WAL but no store. */
+test("discardRestore: the WAL is on another disk, and the power fails afterwards → a new restore is accepted", async () => {
+  for (const walDirectory of ["/wal", undefined]) {
+    const disk = new SimulatedDisk();
+    disk.place(SNAPSHOT, await sample());
+    const place = options(disk, { walDirectory });
+    const paths = pathsOf("/data", walDirectory);
+    await restoreSnapshot(place);
+    await disk.makeDirectory(`${paths.wal}/lost+found`);
+    disk.place(paths.restoreMark, Buffer.alloc(0));
+    await discardRestore(place);
+    // Only the data directory's disk has written its changes.
+    await disk.syncDirectory("/data");
+    loseUnsynced(disk);
+    await checkRestorePlace(place);
+  }
+});
+
 test("restoreSnapshot: a disk error leaves nothing behind", async () => {
   const disk = new SimulatedDisk();
   disk.place(SNAPSHOT, await sample());

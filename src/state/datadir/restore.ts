@@ -22,7 +22,7 @@ import { createWal } from "#wal";
 import { emptyConfState, encodeStateDigest } from "#wire";
 import { writeAncestors } from "./ancestry.ts";
 import { bumpRevision } from "./bump-revision.ts";
-import { DataDirectoryError, prepareDataDirectory } from "./data-directory.ts";
+import { DataDirectoryError, isRestoreUnfinished, prepareDataDirectory } from "./data-directory.ts";
 import { writeCompat } from "./etcd/compat-file.ts";
 import { finishCompaction } from "./finish-compaction.ts";
 import { deriveCluster } from "./ids.ts";
@@ -144,7 +144,7 @@ type RestorePlace = Pick<RestoreOptions, "disk" | "dataDirectory" | "walDirector
  */
 export async function discardRestore(place: RestorePlace): Promise<void> {
   const { disk, dataDirectory: root, walDirectory } = place;
-  const { member, wal, restoreMark, restoreScratch } = pathsOf(root, walDirectory);
+  const { member, store, wal, restoreMark, restoreScratch } = pathsOf(root, walDirectory);
   if (walDirectory !== undefined && (await disk.exists(wal))) {
     const segments = (await disk.list(wal)).filter((name) => /\.(wal|tmp)$/.test(name));
     await removeAll(
@@ -153,6 +153,13 @@ export async function discardRestore(place: RestorePlace): Promise<void> {
     );
   }
   await removeAroundMounts(disk, member);
+  // Each of these may be on a disk of its own. Without the syncs, a power loss could bring back
+  // their files but not the mark.
+  if (await isRestoreUnfinished(disk, root)) {
+    for (const directory of [wal, store, member, root]) {
+      if (await disk.exists(directory)) await disk.syncDirectory(directory);
+    }
+  }
   await removeAll(disk, [`${wal}.tmp`, `${restoreMark}.tmp`, restoreScratch, restoreMark]);
 }
 
