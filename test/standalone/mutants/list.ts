@@ -13,6 +13,7 @@ import { READS } from "./reads.ts";
 import { RESULTS } from "./results.ts";
 import { RIGHTS_MUTANTS } from "./rights.ts";
 import { STORE } from "./store.ts";
+import { SYNCS } from "./syncs.ts";
 import { WATCH } from "./watch.ts";
 
 export const MUTANTS: readonly Mutant[] = [
@@ -25,6 +26,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TIMELINES,
   ...RIGHTS_MUTANTS,
   ...STORE,
+  ...SYNCS,
   ...WATCH,
   ...FORWARDING,
   ...LOCKS,

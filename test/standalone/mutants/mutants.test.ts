@@ -1,12 +1,13 @@
 /** Checks that all patches still apply, and runs a few mutants. `npm run mutants` runs them all. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { Copy, patched } from "../../support/harness/patched-copy.ts";
+import { Copy, type Patch, patched } from "../../support/harness/patched-copy.ts";
 import { ROOT } from "../../support/harness/process.ts";
 import { MUTANTS, mutantNamed } from "./list.ts";
 import { hunt } from "./runner.ts";
+import { SYNC, SYNCING_DIRECTORIES, SYNCS_WITHOUT_MUTANT } from "./syncs.ts";
 
 const HUNTED = [
   "commit-old-term-by-counting",
@@ -27,6 +28,34 @@ test(`mutants: the patches of all ${MUTANTS.length} mutants → each matches the
       assert.notEqual(patched(text, patch), text, name);
     }
   }
+});
+
+/** Whether the patch changes the code that begins at `offset`, and does not just quote it. */
+function changes({ search, replace }: Patch, text: string, offset: number): boolean {
+  const start = text.indexOf(search);
+  if (start < 0 || offset < start || offset >= start + search.length) return false;
+  const [code = ""] = search.slice(offset - start).split("\n");
+  return !replace.includes(code);
+}
+
+test("mutants: each sync of the WAL, the store and the data directory → a mutant removes it, or it is a listed exception", () => {
+  const patches = MUTANTS.flatMap((mutant) => mutant.patches);
+  const exceptions = SYNCS_WITHOUT_MUTANT.map((exception) => ({ ...exception, replace: "" }));
+  const unused = new Set(exceptions);
+  const unchecked: string[] = [];
+  const patterns = SYNCING_DIRECTORIES.map((directory) => `${directory}/**/*.ts`);
+  for (const file of globSync(patterns, { cwd: ROOT, exclude: ["**/*.test.ts"] })) {
+    const text = readFileSync(join(ROOT, file), "utf8");
+    for (const { index } of text.matchAll(SYNC)) {
+      const covers = (patch: Patch): boolean => patch.file === file && changes(patch, text, index);
+      if (patches.some(covers)) continue;
+      const exception = exceptions.find(covers);
+      if (exception !== undefined) unused.delete(exception);
+      else unchecked.push(`${file}:${text.slice(0, index).split("\n").length}`);
+    }
+  }
+  assert.deepEqual(unchecked, [], "add a mutant or an exception to syncs.ts");
+  assert.deepEqual([...unused], [], "remove these exceptions from syncs.ts");
 });
 
 test("patched: a patch that matches never or twice → throws, naming the file", () => {
