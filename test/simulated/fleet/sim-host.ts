@@ -251,6 +251,8 @@ export class SimulatedHost {
     if (process.hasEnded) return new Promise(() => undefined);
     const members = [{ name: this.name, peerUrls: node.peerUrls }];
     node.wasRemoved = false;
+    // The agent, not the flags, decides how an empty host starts.
+    node.wasWiped = false;
     node.startMode = async () => {
       if (start.kind === "resume") throw new NothingToResume();
       return start.kind === "join" ? start : { kind: "bootstrap", members };
