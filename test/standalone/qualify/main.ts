@@ -238,7 +238,7 @@ function follow(path: string, { name, failure }: Stage): () => string[] {
   };
 }
 
-/** Adds the test files that passed in one stage, and the findings that they proved, to another's. */
+/** Adds one stage's passed test files, and the findings that they proved, to another's. */
 function takeOverPassed(from: string, to: string): void {
   for (const suffix of [".passed", ".passed-proofs"]) {
     const source = join(directory, from + suffix);
