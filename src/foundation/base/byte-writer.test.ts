@@ -173,3 +173,29 @@ test("sizeOfUint: matches the bytes written on both sides of each power of two",
     }
   }
 });
+
+test("ByteWriter.take: any sizes in turn → later writes change nothing, and little more is kept alive", () => {
+  const writer = new ByteWriter(64);
+  const sizes = [900_000, 5_000, 900_000, 100, 20_000, 500_000, 9_000];
+  const taken = sizes.map((size, at) => {
+    // A borrowed message leaves a large buffer behind.
+    if (at % 2 === 1) writer.raw(Buffer.alloc(1_000_000));
+    writer.reset();
+    writer.raw(Buffer.alloc(size, at));
+    writer.byte(at);
+    return writer.take();
+  });
+  for (const [at, bytes] of taken.entries()) {
+    assert.ok(bytes.equals(Buffer.alloc(sizes[at] + 1, at)));
+    assert.ok(bytes.buffer.byteLength <= Math.max(Buffer.poolSize, 1.15 * bytes.length));
+  }
+});
+
+test("ByteWriter.take: a large field and a few small ones → one allocation, which is handed over", () => {
+  const writer = new ByteWriter(64);
+  writer.byte(1);
+  writer.bytes(Buffer.alloc(1_000_000));
+  const { buffer } = writer.buffer;
+  writer.utf8("a header");
+  assert.equal(writer.take().buffer, buffer);
+});

@@ -1,7 +1,7 @@
 /**
  * A growable buffer that writes protobuf's wire format and fixed-width integers, front to back.
  *
- * Designed for reuse: `reset`, write, then `view` (borrowed) or `take` (a copy). A writer that grew
+ * Designed for reuse: `reset`, write, then `view` (borrowed) or `take` (owned). A writer that grew
  * large shrinks at the next `reset`, so one large message does not retain memory forever.
  *
  * Ownership: a view is valid until the next write or reset. Arguments are copied, never retained.
@@ -17,6 +17,9 @@ const WRITER_BYTES_MAX = 0x7fff_ffff;
 /** A writer whose buffer has grown beyond this shrinks to its initial size on `reset`. */
 const RETAIN_BYTES_MAX = 1024 * 1024;
 
+/** Space for the few fields that follow a large one, so that the buffer need not grow again. */
+const SLACK_BYTES = 1024;
+
 const scratch64 = new BigUint64Array(1);
 const scratch32 = new Int32Array(scratch64.buffer);
 
@@ -24,18 +27,16 @@ export class ByteWriter {
   buffer: Buffer;
   /** Bytes written since the last reset; also the position of the next byte. */
   length = 0;
-  readonly #capacity: number;
+  readonly #initial: Buffer;
 
   constructor(capacity = 4096) {
-    this.#capacity = capacity;
-    this.buffer = Buffer.allocUnsafeSlow(capacity);
+    this.#initial = Buffer.allocUnsafeSlow(capacity);
+    this.buffer = this.#initial;
   }
 
   reset(): void {
     this.length = 0;
-    if (this.buffer.length > RETAIN_BYTES_MAX && this.#capacity <= RETAIN_BYTES_MAX) {
-      this.buffer = Buffer.allocUnsafeSlow(this.#capacity);
-    }
+    if (this.buffer.length > RETAIN_BYTES_MAX) this.buffer = this.#initial;
   }
 
   /** The bytes written so far, as a view that later writes may change. */
@@ -43,8 +44,17 @@ export class ByteWriter {
     return this.buffer.subarray(0, this.length);
   }
 
-  /** A copy of what was written; the writer is reset. */
+  /**
+   * Returns what was written, for the caller to own, and resets the writer. A buffer that has grown
+   * to fit is handed over. Any other is copied, so that few bytes never keep many alive.
+   */
   take(): Buffer {
+    if (this.buffer !== this.#initial && this.length * 8 >= this.buffer.length * 7) {
+      const written = this.view();
+      this.buffer = this.#initial;
+      this.length = 0;
+      return written;
+    }
     const copy = Buffer.allocUnsafe(this.length);
     this.buffer.copy(copy, 0, 0, this.length);
     this.reset();
@@ -212,8 +222,10 @@ export class ByteWriter {
   #grow(count: number): void {
     const wanted = this.length + count;
     if (wanted > WRITER_BYTES_MAX) throw new RangeError("writer: message larger than 2 GiB");
-    const capacity = Math.min(WRITER_BYTES_MAX, Math.max(this.buffer.length * 2, wanted));
-    const larger = Buffer.allocUnsafeSlow(capacity);
+    // Growing to fit takes linear time too, if the new bytes outweigh those that must be copied.
+    const capacity =
+      count >= this.length ? wanted + SLACK_BYTES : Math.max(wanted, 2 * this.buffer.length);
+    const larger = Buffer.allocUnsafeSlow(Math.min(WRITER_BYTES_MAX, capacity));
     this.buffer.copy(larger, 0, 0, this.length);
     this.buffer = larger;
   }
