@@ -46,6 +46,11 @@ export const MESSAGE_PREFIX_BYTES = 5;
 /** Initial buffer size for a partial message. The buffer grows as bytes arrive. */
 export const MESSAGE_START_BYTES = 64 * 1024;
 /**
+ * A full buffer grows by up to this factor, so that a request within the default limit is moved
+ * only once. While the connection's budget is low, the buffer only doubles.
+ */
+export const MESSAGE_GROWTH = 32;
+/**
  * A buffered message is a view into the socket's read buffer. It is copied if that buffer is more
  * than this many times its size, so that the buffer can be freed.
  */

@@ -119,3 +119,20 @@ test("compact: copies a small message so that it does not pin a large chunk", ()
   assert.notEqual(compact(chunk.subarray(0, 10)).buffer, chunk.buffer);
   assert.equal(compact(chunk.subarray(0, 9_000)).buffer, chunk.buffer);
 });
+
+test("MessageReader: a large message → a small buffer at first, and then its full size unless the budget is low", () => {
+  const bytes = frame(Buffer.alloc(1_500_000));
+  const budget = new BufferBudget(16_000_000);
+  const reserved = [1, 2, 3].map(() => {
+    const reader = new MessageReader(2_000_000, budget, "");
+    const before = budget.bytes;
+    return [0, 60_000].map(
+      (lo) => (readAll(reader, bytes, lo, lo + 60_000), budget.bytes - before),
+    );
+  });
+  assert.deepEqual(reserved, [
+    [65_536, 1_500_000],
+    [65_536, 1_500_000],
+    [65_536, 131_072],
+  ]);
+});

@@ -10,6 +10,7 @@ import { Code } from "#errors";
 import {
   BUDGET_LOW_SHARE,
   KEPT_CHUNK_RATIO,
+  MESSAGE_GROWTH,
   MESSAGE_PREFIX_BYTES,
   MESSAGE_START_BYTES,
 } from "./limits.ts";
@@ -198,8 +199,9 @@ export class MessageReader {
   #ensureCapacity(bytes: number): Buffer | undefined {
     const current = this.#assembly;
     if (current !== undefined && current.length >= bytes) return current;
-    const doubled = current === undefined ? MESSAGE_START_BYTES : current.length * 2;
-    const wanted = Math.min(this.#length, Math.max(bytes, doubled));
+    const growth = this.#budget.isLow ? 2 : MESSAGE_GROWTH;
+    const grown = current === undefined ? MESSAGE_START_BYTES : current.length * growth;
+    const wanted = Math.min(this.#length, Math.max(bytes, grown));
     if (!this.#budget.take(wanted - (current?.length ?? 0))) {
       const text = "grpc: too many incomplete messages on this connection";
       this.fault = { code: Code.RESOURCE_EXHAUSTED, message: text };
