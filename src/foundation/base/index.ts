@@ -11,6 +11,7 @@ export {
   type TextStyle,
 } from "./ansi.ts";
 export { ByteReader } from "./byte-reader.ts";
+export { ATTACHED_BYTES_MIN, Attachments } from "./attachments.ts";
 export { ByteWriter, sizeOfBig, sizeOfBytes, sizeOfInt, sizeOfUint } from "./byte-writer.ts";
 export { MalformedError, unlessMalformed } from "./malformed.ts";
 export { assert, AssertionError } from "./assert.ts";

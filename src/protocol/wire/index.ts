@@ -82,6 +82,7 @@ export {
   encodeConfChangeV2,
   encodeConfState,
   encodeEntry,
+  encodeEntryHead,
   encodeHardState,
   encodeRaftMessage,
   encodeSnapshot,

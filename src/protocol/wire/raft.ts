@@ -22,13 +22,21 @@ import { fieldStateDigest, readStateDigest, STATE_DIGEST_TAG } from "./state-dig
 /* Entry */
 
 export function encodeEntry(writer: ByteWriter, entry: Entry): void {
+  encodeEntryHead(writer, entry);
+  if (entry.data.length > 0) writer.raw(entry.data);
+}
+
+/** Writes all of an entry that precedes the bytes of its data, which are its end. */
+export function encodeEntryHead(writer: ByteWriter, entry: Entry): void {
   writer.byte(8); // Field 1: Type
   writer.int(entry.type);
   writer.byte(16); // Field 2: Term
   writer.uint(entry.term);
   writer.byte(24); // Field 3: Index
   writer.uint(entry.index);
-  fieldBytes(writer, 34, entry.data); // Field 4: Data
+  if (entry.data.length === 0) return;
+  writer.byte(34); // Field 4: Data
+  writer.uint(entry.data.length);
 }
 
 export function sizeEntry(entry: Entry): number {

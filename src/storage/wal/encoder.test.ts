@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
+import { encodeEntry, marshal } from "#wire";
 import { RecordBuffer } from "./encoder.ts";
 import { entry } from "../../../test/support/fixtures/wal.ts";
 import { Frame, parseFrame } from "./frame.ts";
@@ -54,4 +55,19 @@ test("RecordBuffer: clear drops all earlier records", () => {
   assert.equal(records.length, 0);
   records.addCrc(5);
   assert.equal(records.written.toString("hex"), "04000000000000840804100500000000");
+});
+
+test("RecordBuffer: large entries with a CRC of any length → not copied, and framed like any record", () => {
+  const prng = new Prng(3);
+  const [records, copied] = [new RecordBuffer(), new RecordBuffer()];
+  let [crc, shortCrcs] = [0, 0];
+  for (let index = 1; index <= 100; index += 1) {
+    const large = entry(index, prng.bytes(65_536 + prng.below(8)));
+    const wanted = copied.addRecord(RecordType.ENTRY, crc, marshal(encodeEntry, large));
+    crc = records.addEntry(crc, large);
+    assert.equal(crc, wanted);
+    assert.ok(records.parts.includes(large.data));
+    if (crc < 2 ** 28) shortCrcs += 1;
+  }
+  assert.ok(records.written.equals(copied.written) && shortCrcs > 0);
 });

@@ -37,13 +37,13 @@ test("PageWriter: consecutive writes of any length leave the data followed by ze
   const toPageEnd = 4096 - wanted.length - 1;
   for (const [count, length] of [toPageEnd, 1, 4096, 1, 0, 9000, 5, 5_000_000, 7].entries()) {
     const bytes = Buffer.alloc(length, `write ${count};`);
-    await writer.write(file, bytes, wanted.length);
+    await writer.write(file, [bytes.subarray(0, 3), bytes.subarray(3)], wanted.length);
     wanted = Buffer.concat([wanted, bytes]);
     const padded = Buffer.concat([wanted], pageEnd(wanted.length));
     assert.ok((await disk.readFile("/a")).equals(padded), `after ${length} bytes`);
   }
   const other = await disk.open("/b", "create");
-  await writer.write(other, Buffer.from("new"), 0);
+  await writer.write(other, [Buffer.from("new")], 0);
   assert.deepEqual(await disk.readFile("/b"), Buffer.concat([Buffer.from("new")], 4096));
 });
 

@@ -45,23 +45,28 @@ export class PageWriter {
   }
 
   /**
-   * Appends `bytes` and resolves when they are durable; they must not change until then. `offset`
+   * Appends `parts` and resolves when they are durable; they must not change until then. `offset`
    * must be where the previous write ended, or 0 for a new file.
    */
-  write(file: OpenFile, bytes: Uint8Array, offset: number): Promise<void> {
+  write(file: OpenFile, parts: readonly Uint8Array[], offset: number): Promise<void> {
     const staged = this.#staged;
     const kept = offset % PAGE_BYTES;
-    const freeBytes = staged.length - kept;
-    if (bytes.length > freeBytes) return this.#writeInTwo(file, bytes, offset, freeBytes);
     if (this.#end > kept) staged.copyWithin(0, this.#end - kept, this.#end);
-    staged.set(bytes, kept);
-    this.#end = kept + bytes.length;
+    this.#end = kept;
+    for (let at = 0; at < parts.length; at += 1) {
+      const part = parts[at] as Uint8Array;
+      const freeBytes = staged.length - this.#end;
+      if (part.length > freeBytes) {
+        staged.set(part.subarray(0, freeBytes), this.#end);
+        this.#end = staged.length;
+        const rest = [part.subarray(freeBytes), ...parts.slice(at + 1)];
+        const next = offset - kept + staged.length;
+        return writePages(file, staged, offset - kept).then(() => this.write(file, rest, next));
+      }
+      staged.set(part, this.#end);
+      this.#end += part.length;
+    }
     const pages = staged.subarray(0, pageEnd(this.#end));
     return writePages(file, pages.fill(0, this.#end), offset - kept);
-  }
-
-  async #writeInTwo(file: OpenFile, bytes: Uint8Array, offset: number, at: number): Promise<void> {
-    await this.write(file, bytes.subarray(0, at), offset);
-    await this.write(file, bytes.subarray(at), offset + at);
   }
 }

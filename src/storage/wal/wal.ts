@@ -177,9 +177,9 @@ export class Wal {
   }
 
   /**
-   * Appends entries and an optional hard state, and resolves when they are durable. Entries are
-   * encoded before this returns and are not retained. An index at or below `lastIndex` replaces the
-   * log from that index on (WL-08).
+   * Appends entries and an optional hard state, and resolves when they are durable. Their data
+   * must not change until then. An index at or below `lastIndex` replaces the log from that index
+   * on (WL-08).
    */
   append(entries: readonly Entry[], hardState?: HardState): Promise<void> {
     const refused = this.#refusal();
@@ -357,25 +357,25 @@ export class Wal {
       const batch = this.#seal();
       try {
         const { segment, records } = batch;
-        const bytes = records.written;
+        const { length, parts } = records;
         if (segment !== undefined) await this.#switchSegment(segment);
         const offset = segment === undefined ? this.#offset : 0;
-        const overlap = this.#preallocator.claim(pageEnd(offset + bytes.length));
+        const overlap = this.#preallocator.claim(pageEnd(offset + length));
         if (overlap !== undefined) await overlap;
         const startMs = this.metrics.syncs.start(this.#clock);
-        await this.#pages.write(this.#file, bytes, offset);
+        await this.#pages.write(this.#file, parts, offset);
         this.metrics.observeFsync(this.metrics.syncs.end(this.#clock, startMs));
-        this.metrics.writeBytes.add(bytes.length);
+        this.metrics.writeBytes.add(length);
         if (segment !== undefined) {
           await this.#name(segment);
           this.#segments = [...this.#segments, segment];
         }
-        this.#offset = offset + bytes.length;
+        this.#offset = offset + length;
         // Fail this batch if preallocation has failed meanwhile. The kernel reports a writeback
         // error only once, so the preallocation write may have received this batch's error.
         if (this.failure !== undefined) throw this.failure;
         batch.settled.resolve();
-        this.#prepare(bytes.length);
+        this.#prepare(length);
         this.#idle = records;
         this.#idle.clear();
       } catch (error) {
