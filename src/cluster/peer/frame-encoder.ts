@@ -2,16 +2,18 @@
  * Encodes Raft messages as frames for etcd's two types of peer stream, msgapp and message. The
  * frames are written into a reused buffer (PE-31 to PE-33).
  */
-import type { ByteWriter } from "#base";
+import { ATTACHED_BYTES_MIN, type Attachments, type ByteWriter } from "#base";
 import {
   emptyRaftMessage,
   encodeEntry,
+  encodeEntryHead,
   encodeRaftMessage,
   type Entry,
   type Message,
   MessageType,
   sizeEntry,
 } from "#wire";
+import { FRAME_BYTES_MAX } from "./limits.ts";
 
 export type StreamKind = "msgapp" | "message";
 
@@ -23,7 +25,8 @@ export const FRAME_MESSAGE = 2;
 const OVERHEAD_BYTES = 64;
 
 export interface FrameEncoder {
-  encode(writer: ByteWriter, message: Message): void;
+  /** With `attachments`, the data of a large entry may go there instead of being copied. */
+  encode(writer: ByteWriter, message: Message, attachments?: Attachments): void;
   encodeLinkHeartbeat(writer: ByteWriter): void;
 }
 
@@ -46,9 +49,9 @@ class AppendEncoder implements FrameEncoder {
   #term = 0;
   #index = 0;
 
-  encode(writer: ByteWriter, message: Message): void {
+  encode(writer: ByteWriter, message: Message, attachments?: Attachments): void {
     if (this.#isContinuation(message)) {
-      this.#encodeAppend(writer, message);
+      this.#encodeAppend(writer, message, attachments);
       return;
     }
     writer.byte(FRAME_MESSAGE);
@@ -72,15 +75,20 @@ class AppendEncoder implements FrameEncoder {
     );
   }
 
-  #encodeAppend(writer: ByteWriter, message: Message): void {
+  #encodeAppend(writer: ByteWriter, message: Message, attachments: Attachments | undefined): void {
     const { entries } = message;
-    writer.ensure(estimateSize(entries));
+    writer.ensure(estimateSize(entries, attachments && ATTACHED_BYTES_MIN));
     writer.byte(FRAME_APPEND);
     length64(writer, entries.length);
     for (let at = 0; at < entries.length; at += 1) {
       const entry = entries[at] as Entry;
       length64(writer, sizeEntry(entry));
-      encodeEntry(writer, entry);
+      if (attachments === undefined || entry.data.length < ATTACHED_BYTES_MIN) {
+        encodeEntry(writer, entry);
+      } else {
+        encodeEntryHead(writer, entry);
+        attachments.add(writer.length, entry.data);
+      }
     }
     length64(writer, message.commit);
     this.#index += entries.length;
@@ -96,10 +104,12 @@ function encodeSized(writer: ByteWriter, message: Message): void {
   writer.buffer.writeUInt32BE(size, start + 4);
 }
 
-function estimateSize(entries: readonly Entry[]): number {
+/** Leaves out the data of entries from `attachedBytesMin` on. */
+function estimateSize(entries: readonly Entry[], attachedBytesMin = FRAME_BYTES_MAX): number {
   let size = 2 * OVERHEAD_BYTES;
   for (let at = 0; at < entries.length; at += 1) {
-    size += OVERHEAD_BYTES + (entries[at] as Entry).data.length;
+    const { length } = (entries[at] as Entry).data;
+    size += OVERHEAD_BYTES + (length < attachedBytesMin ? length : 0);
   }
   return size;
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Counter } from "#base";
 import type { HttpStreamResponse } from "#io";
-import { MessageType } from "#wire";
+import { type Message, MessageType } from "#wire";
 import {
   connected,
   entryOf,
@@ -11,6 +11,7 @@ import {
   startConnectedPair,
   startTestMember,
 } from "../../../test/support/fixtures/peer.ts";
+import { FrameDecoder } from "./frame-decoder.ts";
 import { STREAM_QUEUE_BYTES_MAX, STREAM_QUEUE_MESSAGES_MAX } from "./limits.ts";
 import { StreamWriter } from "./stream-writer.ts";
 
@@ -220,4 +221,27 @@ test("Peer: a full POST queue drops messages and reports the peer unreachable on
   assert.equal(await a.handler.unreachables.next(), mute.id);
   assert.equal(a.handler.unreachables.all.length, 1);
   assert.equal(a.peers.metrics()[0]?.sentFailures.value, 200 - 64 - 1);
+});
+
+test("StreamWriter: large entries between small ones → sent from their own buffers, and decoded whole", () => {
+  const valve = new Valve();
+  const { writer } = writerOn(valve);
+  const sizes = [10, 65_536, 65_535, 700_000, 700_000, 3];
+  const entries = sizes.map((size, at) => ({
+    ...{ type: 0, term: 1, index: at + 2 },
+    data: Buffer.allocUnsafeSlow(size).fill(at + 1),
+  }));
+  writer.send(small);
+  writer.send({ ...small, entries });
+  writer.flush();
+  const isShared = entries.map(({ data }) =>
+    valve.written.some((one) => one.buffer === data.buffer),
+  );
+  assert.deepEqual(isShared, [false, true, false, true, true, false]);
+  const received: Message[] = [];
+  const onMessage = (message: Message): void => void received.push(message);
+  const decoder = new FrameDecoder({ kind: "msgapp", from: 1n, to: 2n, onMessage });
+  for (const bytes of valve.written) decoder.push(bytes);
+  assert.deepEqual(received[1].entries, entries);
+  assert.equal(writer.bufferedBytes, 0);
 });

@@ -4,8 +4,11 @@
  * Messages are encoded into one buffer as they are sent, and flushed in one write per batch. While
  * the connection is blocked they wait in a queue that is bounded in messages and bytes, so a slow
  * peer uses bounded memory and does not delay other peers.
+ *
+ * Ownership: the data of a large entry is not copied. All peers send it from the log's own buffer,
+ * which must never change.
  */
-import { assert, ByteWriter, type Counter } from "#base";
+import { assert, Attachments, ByteWriter, type Counter } from "#base";
 import type { HttpStreamResponse } from "#io";
 import type { Message } from "#wire";
 import { type FrameEncoder, frameEncoder, type StreamKind } from "./frame-encoder.ts";
@@ -42,7 +45,8 @@ export class StreamWriter {
   isScheduled = false;
   readonly #options: StreamWriterOptions;
   readonly #encoder: FrameEncoder;
-  #writer = new ByteWriter(FLUSH_BYTES);
+  readonly #writer = new ByteWriter(FLUSH_BYTES);
+  readonly #attachments = new Attachments();
   #messages = 0;
   #queue: Batch[] = [];
   #queueBytes = 0;
@@ -73,9 +77,9 @@ export class StreamWriter {
     if (this.#isClosed) return false;
     if (this.#queueMessages + this.#messages >= STREAM_QUEUE_MESSAGES_MAX) return false;
     if (this.#queueBytes >= STREAM_QUEUE_BYTES_MAX) return false;
-    this.#encoder.encode(this.#writer, message);
+    this.#encoder.encode(this.#writer, message, this.#attachments);
     this.#messages += 1;
-    if (this.#writer.length >= FLUSH_BYTES) this.flush();
+    if (this.#writer.length + this.#attachments.bytes >= FLUSH_BYTES) this.flush();
     else if (!this.isScheduled) this.#options.schedule(this);
     return true;
   }
@@ -83,12 +87,15 @@ export class StreamWriter {
   flush(): void {
     if (this.#messages === 0 && this.#writer.length === 0) return;
     if (this.#isClosed) return;
-    const batch = { bytes: this.#takeBytes(), messages: this.#messages };
+    const batch = { bytes: this.#writer.take(), messages: this.#messages };
     this.#messages = 0;
-    const isPart = batch.bytes.length <= WRITE_BYTES_MAX;
+    const isPart = batch.bytes.length <= WRITE_BYTES_MAX && this.#attachments.bytes === 0;
     assert(this.#isBlocked || this.#queue.length === 0, "a batch must not overtake the queue");
     if (isPart && !this.#isBlocked) return this.#write(batch);
-    this.#enqueue(batch);
+    const parts = this.#attachments.within(batch.bytes);
+    this.#attachments.clear();
+    for (const [at, bytes] of parts.entries())
+      this.#enqueue({ bytes, messages: at === parts.length - 1 ? batch.messages : 0 });
     if (!this.#isBlocked) this.#writeQueued();
   }
 
@@ -100,17 +107,6 @@ export class StreamWriter {
     }
     this.#queueBytes += bytes.length;
     this.#queueMessages += messages;
-  }
-
-  /**
-   * Takes the encoded batch from the write buffer. A small batch is copied, so that the buffer can
-   * be reused. A large batch keeps the buffer, and a new buffer is allocated.
-   */
-  #takeBytes(): Buffer {
-    if (this.#writer.length < FLUSH_BYTES) return this.#writer.take();
-    const bytes = this.#writer.view();
-    this.#writer = new ByteWriter(FLUSH_BYTES);
-    return bytes;
   }
 
   #write({ bytes }: Batch): void {
