@@ -205,7 +205,7 @@ const chosen = flags.only?.split(",") ?? names;
 if (!chosen.every((name) => names.includes(name)))
   misused(`the stages are ${names.join(", ")}`, USAGE);
 mkdirSync(directory, { recursive: true });
-const progress = earlier ?? { subject, attempts: {} };
+let progress = earlier ?? { subject, attempts: {} };
 if (earlier === undefined) {
   const lists = readdirSync(directory).filter((name) => name.includes(".passed"));
   for (const name of lists) rmSync(join(directory, name));
@@ -278,6 +278,9 @@ async function run(stage: Stage): Promise<void> {
   const minutes = Math.ceil((performance.now() - startMs) / 60_000);
   const details = [...lines].slice(-SUMMARY_LINES_MAX).join("; ");
   attempts[number - 1] = { result, minutes, details };
+  // Stages read the work tree as they run. If it has changed, no resumed run may rely on them.
+  if (commitUnderTest() !== commit)
+    progress = { ...progress, subject: { ...subject, commit: commit + DIRTY } };
   writeProgress(directory, progress);
 }
 
@@ -290,9 +293,7 @@ await Promise.all([STAGES, SIMULATED_STAGES, [SOAK]].map(runInTurn));
 await runInTurn(IDLE_STAGES);
 
 const results = names.map((name) => attemptsAt(name).at(-1)?.result);
-// Stages read the work tree as they run, so it must not have changed meanwhile.
-const tested = commitUnderTest() === commit ? subject : { ...subject, commit: commit + DIRTY };
-const verdict = verdictOf(tested, results);
+const verdict = verdictOf(progress.subject, results);
 const title = flags.resume ? `${verdict}, resumed` : verdict;
 const report = `# Qualification of Holdfast ${HOLDFAST_VERSION}: ${title}
 
