@@ -61,8 +61,8 @@ const COMPARISONS = {
 const CONCURRENCY = { idle: 1, full: 4, long: 4, simulations: 2, other: 3 };
 /** Most objects of a simulation are short-lived, so a large young generation halves the GC cost. */
 const SIMULATION_OPTIONS = "--max-semi-space-size=64 --require=./tools/test/untracked-promises.cjs";
-/** A test file that runs longer than this is considered hung. */
-const FILE_MINUTES_MAX = { short: 10, simulations: 25, long: 90 };
+/** A test that runs longer than this is considered hung. */
+const TEST_MINUTES_MAX = { short: 10, simulations: 25, long: 90 };
 
 function parse() {
   try {
@@ -176,7 +176,7 @@ async function runSimulations(paths, others) {
   const batched = values.long ? paths : batchTests(paths.toReversed(), directory);
   const [report, skipped, times] = ["report", "skips", "times"].map((one) => join(directory, one));
   const args = [
-    ...limitsOf(CONCURRENCY.simulations, FILE_MINUTES_MAX[values.long ? "long" : "simulations"]),
+    ...limitsOf(CONCURRENCY.simulations, TEST_MINUTES_MAX[values.long ? "long" : "simulations"]),
     ...reporter("spec", report),
     ...(values.long ? reporter("./tools/test/progress-reporter.mjs", "stdout") : []),
     ...reporter("./tools/test/skip-reporter.mjs", skipped),
@@ -239,7 +239,7 @@ if (!narrowed && suite !== "quick") {
 
 const { files, names } = select(positionals);
 if (passedPath !== undefined && names.length > 0) fail("--passed needs whole test files", 2);
-const minutesMax = values.long ? FILE_MINUTES_MAX.long : FILE_MINUTES_MAX.short;
+const minutesMax = values.long ? TEST_MINUTES_MAX.long : TEST_MINUTES_MAX.short;
 const limits = limitsOf(CONCURRENCY[values.idle ? "idle" : suite] ?? CONCURRENCY.other, minutesMax);
 const skipFile = join(ROOT, ".cache", `skips-${process.pid}.jsonl`);
 const timesFile = join(".cache", "times", `${positionals.length > 0 ? "selected" : suite}.txt`);

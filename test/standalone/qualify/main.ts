@@ -76,6 +76,8 @@ interface Stage {
   readonly follows?: readonly string[];
 }
 
+/** The time limit of a test cannot stop a loop that never yields, or a process that never exits. */
+const HUNG = "--minutes 480";
 const TESTS = {
   summary: /^ℹ (pass|fail|skipped) |^✖ (?!failing)|^holdfast: (unexpected|\d+ test files passed)/,
   failure: /^!! |^holdfast: (unexpected|checks failed)/,
@@ -102,18 +104,18 @@ const SOAK: Stage = {
 /** It demands the speed of an idle machine, so it runs before all others. */
 const TIME_LIMITS: Stage = {
   name: "time-limits",
-  command: `tools/test/test.mjs --idle --long --strict --scale ${scale} --seed ${seed}`,
+  command: `tools/test/test.mjs --idle --long --strict --scale ${scale} --seed ${seed} ${HUNG}`,
   ...TESTS,
 };
 const STAGES: readonly Stage[] = [
   {
     name: "upgrades",
-    command: "tools/test/test.mjs --long --strict test/process/release/",
+    command: `tools/test/test.mjs --long --strict ${HUNG} test/process/release/`,
     ...TESTS,
   },
   {
     name: "long-suite",
-    command: `tools/test/test.mjs --long --strict --scale ${scale} --seed ${seed}`,
+    command: `tools/test/test.mjs --long --strict --scale ${scale} --seed ${seed} ${HUNG}`,
     follows: [TIME_LIMITS.name, "upgrades"],
     ...TESTS,
   },
