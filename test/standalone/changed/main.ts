@@ -16,6 +16,9 @@ const USAGE = `npm run test:changed -- [options]
   --seed N     in place of a random seed, to repeat a failure
   --minutes M  the time limit (default 10)`;
 
+/** Shows that a job had already failed when the time ran out. The runner marks stopped files too. */
+const FAILURE_LINE = /^ *✖ (?!failing tests|\S+\.test\.ts)|^seed \d+:|FAILED/m;
+
 const flags = flagsOf(
   {
     since: { type: "string", default: "HEAD" },
@@ -53,7 +56,7 @@ async function run({ words, failure }: Job): Promise<"passed" | "FAILED" | "no t
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (text) => (printed += text));
   const [code] = await once(child, "close");
   if (code === 0 && failure?.test(printed) !== true) return "passed";
-  if (performance.now() >= endMs) return "no time for";
+  if (performance.now() >= endMs && !FAILURE_LINE.test(printed)) return "no time for";
   console.log(printed);
   return "FAILED";
 }
