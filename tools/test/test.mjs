@@ -120,6 +120,8 @@ function select(patterns) {
     return { files: isTier ? all.filter((path) => tierOf(path) === suite) : all, names: [] };
   }
   const files = all.filter((path) => patterns.some((pattern) => path.includes(pattern)));
+  const unmatched = patterns.find((pattern) => !files.some((path) => path.includes(pattern)));
+  if (files.length > 0 && unmatched !== undefined) fail(`no test file matches "${unmatched}"`, 2);
   if (files.length > 0) return { files, names: [] };
   return { files: all, names: patterns.map((pattern) => `--test-name-pattern=${pattern}`) };
 }
@@ -228,7 +230,7 @@ if (shown.length > 0) say(shown.map((name) => `${name}=${env[name]}`).join(" "))
 
 const narrowed = values.unit || positionals.length > 0;
 const isChecked = !narrowed && (suite === "quick" || suite === "long");
-const passed = narrowed || ((!isChecked || check()) && built);
+const passed = (!isChecked || check()) && (built || values.unit);
 if (values["check-only"]) process.exit(passed ? 0 : 1);
 
 // The quick tier and partial runs use only cached etcd binaries; the others build the missing ones.
