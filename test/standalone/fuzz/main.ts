@@ -48,19 +48,19 @@ function nodeCommand(): string[] {
   return [join(libraries, `ld-linux-${loader}`), "--library-path", path, process.execPath];
 }
 
-/** The percentages of lines and branches that the corpus reaches. */
-function coverageOf(sources: readonly string[], env: NodeJS.ProcessEnv): string {
+/** The percentages of lines and branches that the corpus reaches. Undefined if an input fails. */
+function coverageOf(sources: readonly string[], env: NodeJS.ProcessEnv): string | undefined {
   const includes = sources.map((prefix) => `--test-coverage-include=${prefix}*`);
   const words = ["--test", "--experimental-test-coverage", ...includes];
   const options = { env, encoding: "utf8" } as const;
-  const { stdout } = spawnSync(
+  const { stdout, status } = spawnSync(
     process.execPath,
     [...words, join(HERE, "targets.test.ts")],
     options,
   );
   writeFileSync(join(WORK, `${env["FUZZ_TARGET"]}-coverage.txt`), stdout);
   const [, lines, branches] = /all files +\| +([\d.]+) \| +([\d.]+)/.exec(stdout) ?? [];
-  return `${lines} % of lines, ${branches} % of branches`;
+  return status === 0 ? `${lines} % of lines, ${branches} % of branches` : undefined;
 }
 
 async function fuzz(name: string, [program, ...words]: string[]): Promise<boolean> {
@@ -87,8 +87,10 @@ async function fuzz(name: string, [program, ...words]: string[]): Promise<boolea
     console.log(`${name}: FAILED; see ${relative(ROOT, log)}`);
     return false;
   }
-  console.log(`${name}: ${runs ?? 1} inputs, ${coverageOf(target.SOURCES, env)}`);
-  return true;
+  const coverage = coverageOf(target.SOURCES, env);
+  const failure = `FAILED; see ${relative(ROOT, corpus)}-coverage.txt`;
+  console.log(`${name}: ${coverage === undefined ? failure : `${runs ?? 1} inputs, ${coverage}`}`);
+  return coverage !== undefined;
 }
 
 if (packagesMissing(FUZZER).length > 0) npm([...NPM_CI, "--ignore-scripts"], FUZZER);
