@@ -16,7 +16,7 @@ const USAGE = `npm run test:changed -- [options]
   --seed N     in place of a random seed, to repeat a failure
   --minutes M  the time limit (default 10)`;
 
-/** Shows that a job had already failed when the time ran out. The runner marks stopped files too. */
+/** Shows that a job had failed before the time ran out. The runner marks stopped files too. */
 const FAILURE_LINE = /^ *✖ (?!failing tests|\S+\.test\.ts)|^seed \d+:|FAILED/m;
 
 const flags = flagsOf(
