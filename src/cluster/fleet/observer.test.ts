@@ -11,7 +11,7 @@ const urlsOf = (id: string): string[] => [`http://h${id}:2380`];
 
 function hostOf(id: string, more: object): HostReport {
   const names = { id: `h${id}`, name: `h${id}`, zone: "", boot: "new", peerUrls: urlsOf(id) };
-  return { ...names, cluster: { id: "c" }, hasData: true, ...more } as HostReport;
+  return { ...names, cluster: { id: "c" }, hasData: true, servers: [], ...more } as HostReport;
 }
 
 /** What leader 1 has counted once member 2, which restarts, has been silent for `seconds`. */
@@ -116,4 +116,21 @@ test("Observer: one voter's disk stays unwritable or slow → it is drained, unl
 
 test("Observer: a voter reports that it cannot serve → it does not count as healthy", () => {
   assert.equal(plansWith({ isStalled: true }, ["c", 1])[0], "c is catching up");
+});
+
+test("Observer: a voter was restarted without its agent → it is healthy, and the plan names what it lacks", () => {
+  const timing = { electionTimeoutMs: 1_000, deadAfterMs: 60_000 };
+  const observer = new Observer({ ...timing, clock: new ManualTime(), askedMs: () => undefined });
+  const placements = ["a", "b", "c"].map((id) => ({ memberId: id, host: id, name: id, zone: "" }));
+  const record = { ...readRecord(undefined, "1"), size: 3, placements };
+  const local = { leaderTerm: 1, match: () => 1, silentMs: () => 0, repairing: [] };
+  const members = rows("abc");
+  const voter = (id: string): HostReport => {
+    const running = member(id, { leader: "a", members, record });
+    const servers = members[2].peerUrls;
+    return host(id, { cluster: CLUSTER, hasData: true, member: running, servers });
+  };
+  const view = observer.view({ local, hosts: [voter("a"), voter("b")] });
+  assert.ok(view.members.every(({ isCaughtUp }) => isCaughtUp));
+  assert.match(plan(view, 0).text, /^no agent runs c; restart each as "holdfast agent"/);
 });

@@ -7,7 +7,13 @@ import type { Clock } from "#io";
 import { quorumSize } from "#quorum";
 import { isSameCluster, leaderAmong, sharesUrl } from "#recovery";
 import type { LocalMember } from "./local-member.ts";
-import { type FleetView, type ReplicationStatus, viewOf, votersOf } from "./plan/view.ts";
+import {
+  type FleetView,
+  type ReplicationStatus,
+  runsWithoutAgent,
+  viewOf,
+  votersOf,
+} from "./plan/view.ts";
 import { isRunOn, readRecord } from "./record.ts";
 import type { HostReport, MemberReport } from "./report.ts";
 
@@ -129,7 +135,7 @@ export class Observer {
       record,
       members: source.members,
       hosts,
-      progress: (id, agent) => this.#progress(id, agent, source, local),
+      progress: (id, agent) => this.#progress(id, agent, source, { local, hosts }),
       priorityOf: local && ((id) => local.leaderPriority(id)),
       repairing: local?.repairing ?? [],
       outdated: local?.outdated ?? [],
@@ -152,7 +158,7 @@ export class Observer {
     id: string,
     agent: HostReport | undefined,
     source: MemberReport,
-    local: Observed | undefined,
+    { local, hosts }: ObserverInput,
   ): ReplicationStatus {
     const { clock, electionTimeoutMs, askedMs } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -163,8 +169,10 @@ export class Observer {
     // with a hung disk steps down by itself.
     if (id !== source.leader && (report?.diskStalledMs ?? 0) >= HUNG_TIMEOUTS * electionTimeoutMs)
       return { isActive: false, isCaughtUp: false, isHung: true, downMs };
-    // A member that never had an agent sends no reports, so its state comes from Raft alone.
-    const isManaged = source.record?.placements.some(({ memberId }) => memberId === id) === true;
+    // A member without an agent sends no reports, so its state comes from Raft alone.
+    const isManaged =
+      source.record?.placements.some(({ memberId }) => memberId === id) === true &&
+      !source.members.some((row) => row.id === id && runsWithoutAgent(row, hosts));
     if (local?.leaderTerm === undefined) {
       if (agent === undefined && !isManaged) {
         const isUp = id === source.leader || local?.isConnected(id) === true;

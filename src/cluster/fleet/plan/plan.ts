@@ -31,6 +31,7 @@ import {
   learnersOf,
   type FleetMemberView,
   replicasOf,
+  runsWithoutAgent,
   successorAmong,
   votersOf,
 } from "./view.ts";
@@ -87,6 +88,7 @@ export function plan(view: FleetView, initialSize: number): FleetPlan {
     addLearner(view, voters) ??
     shrink(view, voters) ??
     addReplica(view) ??
+    awaitFormerAgents(view) ??
     nextRestart(view) ??
     drainBadDisk(view) ??
     explainWait(view, voters)
@@ -114,10 +116,18 @@ function settleRecovery({ record, members }: FleetView): FleetPlan | undefined {
  */
 function requireAgents(view: FleetView): FleetPlan | undefined {
   const unmanaged = view.members.filter(({ isActive, hostId }) => isActive && hostId === undefined);
-  if (unmanaged.length === 0) return undefined;
-  const text =
-    `no agent runs ${namesOf(unmanaged)}; restart each as "holdfast ` + 'agent" with its flags';
-  return seedVoterZones(view) ?? blocked("no-agent", text);
+  return unmanaged.length === 0 ? undefined : (seedVoterZones(view) ?? lackAgents(unmanaged));
+}
+
+/** A member that has lost its agent cannot be restarted, but dead voters are still replaced. */
+function awaitFormerAgents({ members, hosts }: FleetView): FleetPlan | undefined {
+  const plain = members.filter((one) => one.isActive && !one.agent && runsWithoutAgent(one, hosts));
+  return plain.length === 0 ? undefined : lackAgents(plain);
+}
+
+function lackAgents(members: readonly FleetMemberView[]): FleetPlan {
+  const advice = 'restart each as "holdfast agent" with its flags';
+  return blocked("no-agent", `no agent runs ${namesOf(members)}; ${advice}`);
 }
 
 function keepRecord(view: FleetView, initialSize: number): FleetPlan | undefined {

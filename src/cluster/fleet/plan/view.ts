@@ -120,6 +120,11 @@ export function isPlaceOf(
   return member.hostId === host.id || sharesUrl(member.peerUrls, host.peerUrls);
 }
 
+/** Whether one of `hosts` has found a server without an agent at the member's address. */
+export function runsWithoutAgent({ peerUrls }: MemberRow, hosts: readonly HostReport[]): boolean {
+  return hosts.some(({ servers }) => sharesUrl(servers, peerUrls));
+}
+
 function memberView(
   row: MemberRow,
   hosts: readonly HostReport[],
