@@ -10,8 +10,11 @@ const FAILURES_MAX = 3;
 
 /** Whether the first host is connected to `to`. Undefined if its report does not say. */
 function reaches({ id, report }: Host, to: Host): boolean | undefined {
-  if (id === undefined || to.id === undefined) return report?.agent?.reaches.includes(to.name);
-  return report?.member?.links.find((link) => link.id === to.id)?.isConnected;
+  if (id !== undefined && to.id !== undefined)
+    return report?.member?.links.find((link) => link.id === to.id)?.isConnected;
+  // An agent lists only the agents that it reaches.
+  const lacksAgent = to.report?.member !== undefined && to.report.agent === undefined;
+  return lacksAgent ? undefined : report?.agent?.reaches.includes(to.name);
 }
 
 /** The errors with which the members of `from` have failed to dial those of `to`. */
