@@ -62,6 +62,8 @@ export class SimulatedHost {
   node: ClusterNode;
   /** A change takes effect at the next start. */
   hasAgent = true;
+  /** The longest disk call of the agent or supervisor. A change takes effect at once. */
+  diskMsMax = DISK_MS_MAX;
   agent: Agent | undefined;
   plain: PlainProcess | undefined;
   restarts = 0;
@@ -105,7 +107,9 @@ export class SimulatedHost {
     const { cluster } = world;
     const process = new SimulatedProcess(cluster.time);
     const entropy = new Prng(cluster.prng.uint32());
-    const disk = delayed(this.node.disk.session(), () => process.sleep(entropy.below(DISK_MS_MAX)));
+    const disk = delayed(this.node.disk.session(), () =>
+      process.sleep(entropy.below(this.diskMsMax)),
+    );
     const fail = (error: Error): void => {
       if (process.hasEnded || (error instanceof MemberRemoved && world.removed?.(this))) return;
       world.breach(`${this.name} failed: ${error.stack}`);

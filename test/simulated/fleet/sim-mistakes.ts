@@ -96,7 +96,11 @@ export class MistakenCluster extends MixedCluster {
             ? restore([first.node], before)
             : recoverStopped(first.node),
         );
-        if (this.#losesDns) this.dnsDownUntilMs = cluster.nowMs + NOTICE_MS;
+        if (this.#losesDns) {
+          this.dnsDownUntilMs = cluster.nowMs + NOTICE_MS;
+          // On a fast disk, the host can start before its old cluster has dialed it.
+          first.diskMsMax = 1;
+        }
         first.start();
         return { serving: rest, waiting: [first], before };
       case "wrong host recovered, and restarted late":
