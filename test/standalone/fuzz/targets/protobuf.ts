@@ -40,7 +40,9 @@ export function fuzz(input: Buffer): boolean {
   }
   const encode = exported[name.replace("decode", "encode")] as Encode | undefined;
   if (ENCODED_AGAIN.test(name) && encode !== undefined) {
-    assert.deepEqual(decode(wire.marshal(encode, message)), message, name);
+    const again = decode(wire.marshal(encode, message));
+    // An alarm's optional field is not encoded if it is false, which its absence means too.
+    assert.deepEqual({ isScoped: false, ...again }, { isScoped: false, ...message }, name);
   }
   return true;
 }
