@@ -75,6 +75,8 @@ async function sending(backend: MemoryBackend, takesStores: boolean, isAttested 
       isHoldfast: () => takesStores,
       takesStores: () => takesStores,
       sendSnapshot: (message: Message, source: SnapshotSource) => {
+        // A test that expects a failure must fail, and not wait, if the snapshot is sent.
+        if (waiters.length === 0) told.resolve(false);
         messages.push(message);
         waiters.shift()?.(source);
       },
