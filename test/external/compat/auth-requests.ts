@@ -9,8 +9,11 @@ const KEYS = ["a", "b", "b\0", "c", "d"];
 const ENDS = ["", "", "", "b", "c", "e", "\0"];
 const LEASES = [0n, 0n, 1n, 2n];
 
+/** Never inverted, or etcd's verdict depends on the order of grants (etcd-access-bugs.test.ts). */
 function span(prng: Prng) {
-  return { key: Buffer.from(prng.pick(KEYS)), rangeEnd: Buffer.from(prng.pick(ENDS)) };
+  const [key, end] = [prng.pick(KEYS), prng.pick(ENDS)];
+  const isInverted = end > "\0" && end < key;
+  return { key: Buffer.from(key), rangeEnd: Buffer.from(isInverted ? key : end) };
 }
 
 function put(prng: Prng) {

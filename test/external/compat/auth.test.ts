@@ -49,6 +49,8 @@ const put = (key: string): Request => request(METHODS.put, { key: Buffer.from(ke
 class Side {
   readonly client: AuthClient;
   readonly #tokens = new Map<string, string>([["forged", "abcdefghijklmnop.1"]]);
+  /** RoleGet does not list the permissions that the role root was granted. */
+  readonly #rootKeys = new Set<string | undefined>();
 
   constructor(address: string) {
     this.client = new AuthClient(address);
@@ -66,12 +68,16 @@ class Side {
    */
   async grantsAgain({ path, bytes }: Request, user: string): Promise<boolean> {
     if (!path.endsWith("/RoleGrantPermission")) return false;
+    const { name, perm } = decodeAuthRequest("roleGrantPermission", bytes);
+    if (name === "root") {
+      const { size } = this.#rootKeys;
+      return this.#rootKeys.add(perm?.key.toString("hex")).size === size;
+    }
     // Both requests have the role's name in field 1.
     const get = { path: path.replace("RoleGrantPermission", "RoleGet"), bytes };
     const reply = await this.client.send(get, this.#tokens.get(user));
     if (reply.status !== "OK") return false;
     const { perm: held } = decodeMessage(AuthRoleGetResponseSchema, reply.bytes);
-    const { perm } = decodeAuthRequest("roleGrantPermission", bytes);
     const sameKey = held.filter(({ key }) => perm?.key.equals(key));
     const at = sameKey.findIndex(({ rangeEnd }) => perm?.rangeEnd.equals(rangeEnd));
     return at > 0 || held.length >= STABLE_SORT_MAX;
