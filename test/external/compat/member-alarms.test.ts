@@ -158,7 +158,8 @@ test("member-scoped alarm: a member joins from etcd's snapshot while it is activ
   await theirs.start(WAIT_TIMEOUT_MS);
   await cluster.moveLeader(theirs);
   const joined = await cluster.add();
-  assert.deepEqual((await joined.client.must(METHODS.alarm, {})).alarms, []);
+  // Status shows the member's own alarms. While it catches up, it forwards a request for the list.
+  assert.deepEqual((await joined.client.must(METHODS.status, {})).errors, []);
   await cluster.moveLeader(ours);
   for (const name of ["digest sent", "digest adopted"]) await assertReplicated(cluster, ours, name);
   await ours.client.must(METHODS.alarm, { action: AlarmAction.DEACTIVATE, ...corrupt });
