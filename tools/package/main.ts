@@ -92,9 +92,9 @@ async function writeRelease(options: Options, work: string): Promise<void> {
     console.log(path);
   };
   mkdirSync(outputDirectory, { recursive: true });
-  const npmPackage = packForNpm(".", outputDirectory);
+  const npmPackage = packForNpm(".", outputDirectory, work);
   written(npmPackage);
-  written(packForNpm("./dist/client", outputDirectory));
+  written(packForNpm("./dist/client", outputDirectory, work));
   for (const arch of architectures) {
     const name = `holdfast-${version}-linux-${arch}`;
     const tree = join(work, name);

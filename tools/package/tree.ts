@@ -2,7 +2,7 @@
  * The installed tree that archives, Debian packages and the container image all hold: the npm
  * package, its locked dependencies for one architecture, and Node.js.
  */
-import { cpSync, globSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { cpSync, globSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { basename, join } from "node:path";
 import { output, ROOT } from "./command.ts";
 
@@ -14,11 +14,20 @@ export const DEBIAN_ARCHITECTURE = { x64: "amd64", arm64: "arm64" } as const;
 /** Symbolic links to bin/holdfast, which acts as the program that it is invoked as. */
 const LINKS = ["etcd", "etcdctl", "etcdutl", "flanneld"];
 
-/** Packs the npm package in `source` into `directory`. Returns its path. dist/ must be built. */
-export function packForNpm(source: string, directory: string): string {
+function pack(source: string, directory: string): string {
   const flags = ["--ignore-scripts", "--loglevel=error", "--pack-destination", directory];
-  const name = output("npm", ["pack", source, ...flags]).trim();
-  return join(directory, name);
+  return join(directory, output("npm", ["pack", source, ...flags]).trim());
+}
+
+/**
+ * Packs the npm package in `source` into `directory`, and returns its path. dist/ must be built.
+ * npm keeps the modes that the builder's umask gave the files, so they are set in a copy in `work`.
+ */
+export function packForNpm(source: string, directory: string, work: string): string {
+  const copy = mkdtempSync(join(work, "npm-"));
+  output("tar", ["-xzf", pack(source, work), "--strip-components=1", "-C", copy]);
+  output("chmod", ["-R", "u=rwX,go=rX", copy]);
+  return pack(copy, directory);
 }
 
 /** Unpacks the npm package into `tree` and installs what the lock file names for `arch`. */
