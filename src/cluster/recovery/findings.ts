@@ -3,19 +3,20 @@ import { coverage, forkSides, type Lineage } from "#lineage";
 import { diagnose, type Finding, type Place } from "#runbook";
 import type { HostFacts, Hosts } from "./facts.ts";
 import { areRelated, hasOwnWrites, writesToPreserve } from "./forks.ts";
-import { isLeader, isSameCluster, leaderAmong, withReplacedStopped } from "./hosts.ts";
+import { isLeader, isSameCluster, leaderAmong, mayYetApply, withReplacedStopped } from "./hosts.ts";
 import { hasLeader, originOf, sideOf } from "./sides.ts";
 
 /**
- * Whether the leader (the first argument) may only appear to lack writes of `host`, because the
+ * Whether `leader` may only appear to lack writes of `host`, because the
  * leader's report is older than those writes. This happens just after a member is removed. A leader
  * that really lacks the writes reports the fork itself.
  */
-function mayBeOutdated({ member, lineage }: HostFacts, host: HostFacts): boolean {
+function mayBeOutdated(leader: HostFacts, host: HostFacts): boolean {
+  const { member, lineage } = leader;
   const id = host.member?.id ?? host.stored?.memberId;
   return (
     member !== undefined &&
-    !member.removed.some((removed) => removed === id) &&
+    (!member.removed.some((removed) => removed === id) || mayYetApply(leader, host.lineage)) &&
     member.applied < (host.lineage?.spans.at(-1)?.index ?? 0) &&
     coverage(host.lineage, lineage) === "holds"
   );

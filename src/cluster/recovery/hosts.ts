@@ -1,6 +1,6 @@
 /** Predicates and lookups for hosts, their clusters and their addresses. Pure. */
 import { compareKeys, peerAddressOf } from "#base";
-import { overrules } from "#lineage";
+import { type Lineage, overrules } from "#lineage";
 import type { ClusterRef, HostFacts, Hosts, MemberFacts, MemberRow } from "./facts.ts";
 
 /**
@@ -23,6 +23,15 @@ export function isLeader({ member }: HostFacts): boolean {
  */
 export function isStopping({ member, omitsLineage }: HostFacts): boolean {
   return member === undefined && omitsLineage === true;
+}
+
+/**
+ * Whether the host has logged, but not yet applied, an entry at the index of the last write in
+ * `lineage`. A leader that was just elected can lack that write only for this reason.
+ */
+export function mayYetApply({ member }: HostFacts, lineage: Lineage | undefined): boolean {
+  const index = lineage?.spans.at(-1)?.index ?? 0;
+  return member !== undefined && member.applied < index && index <= member.lastIndex;
 }
 
 /** Returns the host of the leader. If several hosts claim to lead, the highest term wins. */

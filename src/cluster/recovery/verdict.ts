@@ -15,6 +15,7 @@ import {
   isLeader,
   isSameCluster,
   leaderAmong,
+  mayYetApply,
   succeeds,
   withReplacedStopped,
 } from "./hosts.ts";
@@ -196,7 +197,8 @@ function leaveFor(
   // applies to a follower's report, because a leader commits writes after its own removal.
   const isOutdated =
     reason === "removed" &&
-    !(successor?.member?.removed.includes(self.stored?.memberId ?? "") && isLeader(successor));
+    (!(successor?.member?.removed.includes(self.stored?.memberId ?? "") && isLeader(successor)) ||
+      mayYetApply(successor, own));
   if (own === undefined || successor?.lineage === undefined || isOutdated)
     return wait("keeping this host's data until another host shows that it has the same writes");
   return wait(
