@@ -34,6 +34,11 @@ export class Operator {
   readonly shown = new Set<string>();
   /** The keys that the chosen hosts had. */
   readonly chosen = new Set<string>();
+  /**
+   * The keys that a recovered host had logged, but not committed. The other side may have proposed
+   * such a write again, and acknowledged it at another revision.
+   */
+  readonly uncommitted = new Set<string>();
   /** What each command did. */
   readonly commands: DisasterPlan["kind"][] = [];
   readonly #world: World;
@@ -113,6 +118,7 @@ export class Operator {
   async #read(text: string, kept: SimulatedHost): Promise<void> {
     const own = await keysOnDisk(kept.node);
     for (const key of own.committed) this.chosen.add(key);
+    for (const key of own.logged) if (!own.committed.has(key)) this.uncommitted.add(key);
     const known = new Set([...own.logged, ...this.shown]);
     for (const [, name = "", count] of text.matchAll(SHOWN_LINE)) {
       const { logged } = await keysOnDisk(this.#world.cluster.node(name));

@@ -174,7 +174,9 @@ export class TwoSites implements World {
     const { running } = await cluster.untilLeader();
     for (const { key, revision } of this.acknowledged) {
       if (this.operator.shown.has(key)) continue;
-      assert.equal(modRevisionOf(running, key), revision, `lost the write of ${key}`);
+      const found = modRevisionOf(running, key);
+      if (found !== undefined && this.operator.uncommitted.has(key)) continue;
+      assert.equal(found, revision, `lost the write of ${key}`);
     }
   }
 }
