@@ -1,12 +1,11 @@
 /** The CPU time of three members under etcd's own `benchmark` tool, for etcd 3.7 and Holdfast. */
 import { execFile } from "node:child_process";
-import { existsSync } from "node:fs";
-import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { flagsOf, misused, positive } from "../test/support/harness/arguments.ts";
+import { flagsOf, positive } from "../test/support/harness/arguments.ts";
 import { etcdBinaries } from "../test/support/harness/etcd-binaries.ts";
 import { ClusterHome, pause } from "./cluster-home.ts";
+import { etcdGenerator } from "./etcd-generator.ts";
 import { namesOf } from "./name-list.ts";
 import { sumCpuMicros } from "./process-stats.ts";
 import { median, pairedRatio } from "./ratio.ts";
@@ -73,18 +72,13 @@ const flags = flagsOf(
 const rows = namesOf("rows", flags.rows, NAMES, USAGE);
 const ROUNDS = positive("rounds", flags.rounds, USAGE);
 const SCALE = positive("scale", flags.scale, USAGE);
-const { etcd, etcdctl, skip } = etcdBinaries("3.7");
-const TOOL = join(dirname(etcd), "benchmark");
-if (skip !== false) misused(skip, USAGE);
-if (!existsSync(TOOL)) misused(`${TOOL} is missing: run "npm run build:etcd -- 3.7"`, USAGE);
+const { etcd, etcdctl } = etcdBinaries("3.7");
+const generate = etcdGenerator(USAGE);
 const run = promisify(execFile);
 
-async function runLoad(endpoints: string, { words, total, isFixed }: Load): Promise<void> {
+function runLoad(ports: readonly number[], { words, total, isFixed }: Load): Promise<void> {
   const count = isFixed ? total : Math.ceil(total * SCALE);
-  if (words === undefined) return await pause(count);
-  const args = [...words, endpoints, `--total=${count}`];
-  const { stdout } = await run(TOOL, args, { maxBuffer: 64 * 1024 * 1024 });
-  if (stdout.includes("Error distribution")) throw new Error(`${args.join(" ")}:\n${stdout}`);
+  return words === undefined ? pause(count) : generate(ports, words, count);
 }
 
 /** The CPU seconds of a new cluster during the last of the loads. */
@@ -98,7 +92,7 @@ async function cpuSeconds(program: ServerProgram, loads: readonly Load[]): Promi
     let before = 0;
     for (const load of loads) {
       before = sumCpuMicros(home.pids);
-      await Promise.race([runLoad(endpoints, load), home.ended]);
+      await Promise.race([runLoad(home.ports, load), home.ended]);
     }
     return (sumCpuMicros(home.pids) - before) / 1e6;
   } finally {

@@ -55,6 +55,17 @@ export function readCpuMicros(pid: number): number {
   return parseCpuMicros(readFileSync(`/proc/${pid}/stat`, "utf8"));
 }
 
+export function readMainThreadMicros(pid: number): number {
+  return parseCpuMicros(readFileSync(`/proc/${pid}/task/${pid}/stat`, "utf8"));
+}
+
+/** The bytes that these processes have caused to be written to a device. */
+export function sumWrittenBytes(pids: readonly number[]): number {
+  const written = (pid: number): number =>
+    Number(/^write_bytes: (\d+)$/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
+  return pids.reduce((sum, pid) => sum + written(pid), 0);
+}
+
 export function sumCpuMicros(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + readCpuMicros(pid), 0);
 }
