@@ -1,4 +1,4 @@
-/** The fleet's figures in docs/performance.md. Asserts that nothing is lost; prints times. */
+/** How long the fleet takes to repair itself. Asserts that nothing is lost; prints times. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
