@@ -185,7 +185,7 @@ async function runSimulations(paths, others) {
     ...reporter("./tools/test/time-reporter.mjs", times),
   ];
   const NODE_OPTIONS = `${env.NODE_OPTIONS ?? ""} ${SIMULATION_OPTIONS}`;
-  const words = ["-n", "10", nodePath(), "--test", ...args, ...names, ...batched];
+  const words = ["-n", "10", nodePath(), "--test", ...args, ...batched];
   const exitCode = await runInForeground("nice", words, {
     ...env,
     NODE_OPTIONS,
@@ -244,6 +244,7 @@ if (passedPath !== undefined && names.length > 0) fail("--passed needs whole tes
 const minutesMax = values.long ? TEST_MINUTES_MAX.long : TEST_MINUTES_MAX.short;
 const limits = limitsOf(CONCURRENCY[values.idle ? "idle" : suite] ?? CONCURRENCY.other, minutesMax);
 const skipFile = join(ROOT, ".cache", `skips-${process.pid}.jsonl`);
+const namesFile = join(ROOT, ".cache", `names-${process.pid}.txt`);
 const timesFile = join(".cache", "times", `${positionals.length > 0 ? "selected" : suite}.txt`);
 mkdirSync(dirname(timesFile), { recursive: true });
 const failuresFile = timesFile.replace(/\.txt$/, "-failures.txt");
@@ -256,10 +257,12 @@ const reporters = [
   ...shownReporters,
   ...reporter("./tools/test/skip-reporter.mjs", skipFile),
   ...reporter("./tools/test/time-reporter.mjs", timesFile),
+  ...(names.length > 0 ? reporter("./tools/test/name-reporter.mjs", namesFile) : []),
 ];
 const batches = join(".cache", `batches-${process.pid}`);
 const left = notPassed(files);
-const simulations = suite === "full" || suite === "long" ? left.filter(isSimulation) : [];
+const isSplit = (suite === "full" || suite === "long") && names.length === 0;
+const simulations = isSplit ? left.filter(isSimulation) : [];
 const rest = left.filter((path) => !simulations.includes(path));
 // In the long suite a file of the full tier can take minutes, and is worth resuming after.
 const alone = rest.filter((path) => values.idle || (values.long && tierOf(path) === "full"));
@@ -300,6 +303,9 @@ for (const [series, pattern] of isRepeated ? Object.entries(COMPARISONS) : []) {
 }
 clearTimeout(timer);
 rmSync(batches, { recursive: true, force: true });
+if (names.length > 0 && take(namesFile) === "" && code === 0) {
+  fail(`no test file and no test's name matches "${positionals.join('" or "')}"`, 2);
+}
 
 const skipLines = take(skipFile).split("\n");
 const skips = skipLines.filter((line) => line !== "").map((line) => JSON.parse(line));
