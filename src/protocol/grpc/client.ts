@@ -1,6 +1,7 @@
 /** A gRPC client over an existing connection. Resolving, balancing and retries are in client/. */
 import { Code } from "#errors";
 import {
+  ErrorCode,
   type HeaderBlock,
   type HeaderList,
   Http2Connection,
@@ -294,7 +295,7 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
   onPingAck(): void {}
 
   onGoaway(code: number, _lastStreamId: number, debugText: string): void {
-    const detail = debugText || (code === 0 ? "" : `HTTP/2 error code ${code}`);
+    const detail = debugText || (code === ErrorCode.NO_ERROR ? "" : `HTTP/2 error code ${code}`);
     this.closeReason = `the server is closing the connection${detail && `: ${detail}`}`;
     this.#refuseWaiting();
     this.#options.onGoaway?.(code, debugText);
