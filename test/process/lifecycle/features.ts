@@ -6,7 +6,16 @@ import type { Prng } from "#base";
 import type { Site } from "./site.ts";
 
 /** What the members run, oldest first. `current` is the program under test. */
-export const PROGRAMS = ["etcd", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "current"] as const;
+export const PROGRAMS = [
+  "etcd",
+  "0.2.0",
+  "0.3.0",
+  "0.4.0",
+  "0.5.0",
+  "0.6.0",
+  "0.7.0",
+  "current",
+] as const;
 export type Program = (typeof PROGRAMS)[number];
 
 export interface Setup {

@@ -28,6 +28,7 @@ if (source === undefined || release === undefined) {
 const checkout = resolve(source);
 const directory = temporaryDirectory("release");
 const backups = join(directory, "backups");
+mkdirSync(backups);
 const flags = [
   `--backup-location=${backups}`,
   "--backup-log-period=1s",

@@ -13,6 +13,7 @@ export const RELEASES = {
   "0.4.0": "927305d6",
   "0.5.0": "ee65f2ab",
   "0.6.0": "c7a289e5",
+  "0.7.0": "a1d6a446",
 } as const;
 export type Release = keyof typeof RELEASES;
 
