@@ -19,7 +19,7 @@ import { ThreeSites } from "../../support/harness/sites.ts";
 const COMPARE_VALUE = 3;
 /** A fault in the processor of m2: it finds one value different from itself. */
 const MISCOMPARES = `const { compare } = Buffer;
-  if (process.argv.includes("m2"))
+  if (process.argv.includes("--name=m2"))
     Buffer.compare = (a, b) => (String(a) === "faulty" ? 1 : compare(a, b));`;
 
 async function started(t: TestContext, options: ClusterOptions): Promise<ProcessCluster> {
