@@ -127,7 +127,7 @@ test("utl dump --table: a snapshot, a backup and a data directory → the same r
     )
   ).replace(/^[^]*?\/lock/, "");
   for (const row of [
-    /^[\da-f]{16} {2}ttl=600 keys=\["\/lock\/a"\]\n(.*\n)?2 leases at revision 3/m,
+    /lease=([\da-f]+) [^]*^\1 {2}ttl=600 keys=\["\/lock\/a"\]\n(.*\n)?2 leases at revision 3/m,
     /^alice {2}roles=\[app\] has_password=true$/m,
     /^app {2}permissions=\[\{type=READ key="\/app\/" range_end="\/app0"\}\]$/m,
     /^[\da-f]+ {2}name=\w+ peer_urls=\["http.*is_learner=false$/m,
