@@ -9,7 +9,13 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { connect } from "#client";
 import { pki } from "../../support/fixtures/pki.ts";
-import { hasEtcd, type Kind, start, temporaryDirectory } from "../../support/harness/process.ts";
+import {
+  hasEtcd,
+  type Kind,
+  poll,
+  start,
+  temporaryDirectory,
+} from "../../support/harness/process.ts";
 import { Shell } from "../../support/harness/shell.ts";
 
 const BINARY_KEY = Buffer.from("bin\x1b[2J\xff\n", "latin1");
@@ -108,6 +114,14 @@ test("utl dump --table: a snapshot, a backup and a data directory → the same r
   const backups = temporaryDirectory("backups");
   const flags = ["--enable-v2", `--backup-location=${backups}`];
   const { server, expect } = await scene(t, "holdfast", flags);
+  await poll(
+    "the first backup",
+    () =>
+      readdirSync(backups, { recursive: true, encoding: "utf8" }).some((path) =>
+        path.endsWith(".db"),
+      ),
+    60_000,
+  );
   await expect(
     0,
     `set -e; ctl() { holdfast ctl "$@"; }
