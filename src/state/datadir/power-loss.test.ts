@@ -260,7 +260,7 @@ test("writeUsedFlags: a power loss after a write or a removal → the last flags
 });
 
 test("writeWatermarks: a power loss afterwards, and either copy is damaged → the other is current", async () => {
-  const path = `${paths.member}/floors`;
+  const path = paths.watermarks;
   const at = (match: number) => {
     const terms = { term: 4, votedTerm: 4, ackTerm: 4 };
     return [{ id: 5n, epoch: 3, nonce: 9, base: 0, ...terms, match, stable: match }];
