@@ -17,6 +17,6 @@ export { Scrubber } from "./scrubber.ts";
 export {
   RollbackDetector,
   type RollbackDetectorView,
-  type RollbackProtection,
 } from "./rollback-detector.ts";
+export type { RollbackProtection } from "./vote-guard.ts";
 export { formatDigest, type StateChain } from "./state-chain.ts";

@@ -8,7 +8,8 @@ import { Prng } from "#base";
 import { ETCD_RAFT_OPTIONS, NONE, RawNode } from "#raft";
 import { MemoryStorage } from "#fakes/memory-storage";
 import { emptyConfState, type Watermark, type Message, MessageType } from "#wire";
-import { RollbackDetector, type RollbackProtection } from "./rollback-detector.ts";
+import { RollbackDetector } from "./rollback-detector.ts";
+import type { RollbackProtection } from "./vote-guard.ts";
 
 const SCHEDULES = Number(process.env["ROLLBACK_SCHEDULES"] ?? 300);
 const THREE = [1n, 2n, 3n];

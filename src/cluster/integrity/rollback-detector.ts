@@ -5,8 +5,8 @@
  * Every member keeps watermarks of its peers (watermarks.ts). In a handshake, each side sends its
  * watermark of the other, which checks its own disk against it. A member ignores a peer's appends,
  * heartbeats and votes until their handshake is done, and neither votes nor campaigns until enough
- * handshakes are. A member that finds it has lost acknowledged state is quarantined: it sends
- * nothing but handshake responses.
+ * handshakes are (vote-guard.ts). A member that finds it has lost acknowledged state is
+ * quarantined: it sends nothing but handshake responses.
  *
  * Only messages from a peer's latest known boot epoch count (crash vectors; Michael et al., DISC
  * 2017). A vote or acknowledgement still in flight from an earlier epoch may refer to state that
@@ -16,7 +16,6 @@
  */
 import { compareShort } from "#base";
 import type { Loss, StoredBootEpoch } from "#datadir";
-import { quorumSize } from "#quorum";
 import {
   decodePeerNote,
   emptyRaftMessage,
@@ -26,6 +25,7 @@ import {
   MessageType,
   type PeerNote,
 } from "#wire";
+import { VoteGuard, type VoteGuardOptions } from "./vote-guard.ts";
 import {
   earlierLossOf,
   Watermarks,
@@ -33,13 +33,6 @@ import {
   MEMBERS_MAX,
   type EpochComparison,
 } from "./watermarks.ts";
-
-/**
- * At startup, a member asks its peers whether its disk was rolled back. This setting decides how
- * long it waits for unreachable peers before it votes: up to `waitMs` with `detect`, and with
- * `strict` until enough peers have responded to make a vote safe.
- */
-export type RollbackProtection = "detect" | "strict";
 
 /** This member's current Raft state. */
 export interface RollbackDetectorView {
@@ -57,24 +50,14 @@ export interface RollbackDetectorView {
   readonly isLeaderOnDisk: boolean;
 }
 
-export interface RollbackDetectorOptions {
-  readonly id: bigint;
+export interface RollbackDetectorOptions extends VoteGuardOptions {
   readonly bootEpoch: StoredBootEpoch;
   /**
    * The watermarks read from disk: the highest term, vote and log index that each peer is known to
    * have made durable.
    */
   readonly watermarks: readonly Watermark[];
-  readonly protection: RollbackProtection;
-  /** Start time, on the monotonic clock that `tick` receives. */
-  readonly nowMs: number;
-  /** How long after startup to wait for this peer's handshake response, in `detect` mode. */
-  readonly waitMs: (id: bigint) => number;
   readonly view: () => RollbackDetectorView;
-  /** All members but this one. */
-  readonly others: () => readonly { readonly id: bigint; readonly isVoter: boolean }[];
-  /** The other voters, as listed by this member's peers. Used while the local log is empty. */
-  readonly listedVoters?: readonly bigint[];
   /** Whether `id` was permanently removed from the cluster. */
   readonly isRemoved: (id: bigint) => boolean;
   /** Whether peer `id` may belong to another incarnation, whose members can have the same IDs. */
@@ -124,12 +107,6 @@ const WITH_WATERMARKS: ReadonlySet<number> = new Set([
  */
 const HANDSHAKE_TICKS = 10;
 const HANDSHAKES_EAGER = 10;
-/**
- * After an accepted data loss, a member with an empty log votes only for the most up-to-date voter
- * that still has data. This restriction ends after this many ticks, because that voter may be
- * unable to campaign.
- */
-const SURVIVOR_TICKS = 200;
 
 interface Heard {
   readonly note: Buffer;
@@ -140,17 +117,6 @@ interface Heard {
   readonly epochsVersion: number;
   /** When the peer last sent this note, in monotonic milliseconds. */
   atMs: number;
-}
-
-/** A member's term and log position, as in its handshake response. */
-interface Position {
-  readonly term: number;
-  readonly lastTerm: number;
-  readonly lastIndex: number;
-}
-
-function isUpToDate(own: Position, { lastTerm, lastIndex }: Position): boolean {
-  return own.lastTerm > lastTerm || (own.lastTerm === lastTerm && own.lastIndex >= lastIndex);
 }
 
 /**
@@ -168,7 +134,7 @@ export class RollbackDetector {
   #ackNote: Buffer | undefined;
   /** Peers that have sent a boot epoch since startup, and so are known to run Holdfast. */
   readonly #holdfastPeers = new Set<bigint>();
-  readonly #compared = new Map<bigint, Position>();
+  readonly #votes: VoteGuard;
   /**
    * For each peer, the last `Message.note` that carried boot epochs but no watermarks. It is kept
    * so that repeats of the same note can be skipped.
@@ -179,11 +145,11 @@ export class RollbackDetector {
   #acceptedAtCommit: number | undefined;
   #ticks = 0;
   #nowMs: number;
-  #isVotingAllowed = false;
 
   constructor(options: RollbackDetectorOptions) {
     this.#options = options;
     this.#nowMs = options.nowMs;
+    this.#votes = new VoteGuard(options);
     this.watermarks = new Watermarks(options.watermarks);
     const { epoch, base } = options.bootEpoch;
     if (base === epoch) this.#acceptedAtCommit = options.view().committed;
@@ -226,18 +192,7 @@ export class RollbackDetector {
 
   /** Voters whose handshake is not done yet. */
   get missing(): readonly bigint[] {
-    return this.#otherVoters().filter((id) => !this.#compared.has(id));
-  }
-
-  /**
-   * The other voters. With `strict` protection, a new member whose log is still empty uses the list
-   * that its peers gave it when it joined.
-   */
-  #otherVoters(): readonly bigint[] {
-    const { others, protection, view, listedVoters = [] } = this.#options;
-    const voters = others().flatMap(({ id, isVoter }) => (isVoter ? id : []));
-    const isEmpty = voters.length === 0 && view().lastIndex === 0;
-    return isEmpty && protection === "strict" ? listedVoters : voters;
+    return this.#votes.missing;
   }
 
   /**
@@ -287,91 +242,11 @@ export class RollbackDetector {
   /* Votes */
 
   get mayVote(): boolean {
-    if (this.#isQuarantined) return false;
-    if (!this.#isVotingAllowed) this.#isVotingAllowed = this.#isComparedEnough();
-    return this.#isVotingAllowed;
+    return !this.#isQuarantined && this.#votes.mayVote;
   }
 
-  /** Whether this member may campaign, which is whenever it could vote for itself in a new term. */
   get mayCampaign(): boolean {
-    if (this.mayVote) return true;
-    // A sole voter has no peer to check its disk against, so it may campaign. Unlike `mayVote`,
-    // this result is not cached: a member that replays its log from the start briefly appears to be
-    // alone.
-    if (!this.#options.others().some(({ isVoter }) => isVoter)) return !this.#isQuarantined;
-    const view = this.#options.view();
-    return this.#mayVoteAt({ ...view, term: view.term + 1 });
-  }
-
-  #isComparedEnough(): boolean {
-    const { protection, bootEpoch, waitMs, others, nowMs } = this.#options;
-    const voters = others().filter(({ isVoter }) => isVoter);
-    const compared = voters.filter(({ id }) => this.#compared.has(id));
-    const isAll = compared.length === voters.length;
-    // A member has no acknowledgements to lose if this is its first start, or if its log is empty
-    // and an operator has accepted that loss.
-    const isNew =
-      bootEpoch.epoch === 1 || (bootEpoch.base > 0 && this.#options.view().lastIndex === 0);
-    if (protection === "strict") return (isAll && isNew) || this.#isCovered(this.#options.view());
-    return isNew || this.missing.every((id) => this.#nowMs - nowMs >= waitMs(id));
-  }
-
-  /**
-   * Whether a candidate with this term and log position is safe to vote for, even though some
-   * voters have not completed their handshake.
-   *
-   * Every committed entry is stored on a quorum. With n voters, any n - quorum + 1 peers therefore
-   * together hold every committed entry and know every term that had a leader. A candidate is safe
-   * if it has a later term than that many peers, and a log at least as up to date.
-   *
-   * The rule applies to any candidate, not only to this member. Otherwise a lagging member would
-   * wait for a peer that has since been removed, while the other members wait for its vote.
-   */
-  #isCovered(candidate: Position): boolean {
-    const voters = this.#otherVoters();
-    const compared = voters.flatMap((id) => this.#compared.get(id) ?? []);
-    const quorum = quorumSize(voters.length + 1);
-    if (compared.length < voters.length + 1 - quorum + 1) return false;
-    return compared.every(
-      (theirs) => theirs.term < candidate.term && isUpToDate(candidate, theirs),
-    );
-  }
-
-  /**
-   * The voters that may still have the data that this member lost. To get this member's vote, a
-   * candidate's log must be as up to date as their logs. The list is empty unless this member has
-   * just started with an empty log after an operator accepted the data loss.
-   */
-  #survivors(): readonly bigint[] {
-    const { bootEpoch, view, listedVoters = [] } = this.#options;
-    const isEmptied = this.#ticks <= SURVIVOR_TICKS && bootEpoch.base > 0 && view().lastIndex === 0;
-    return isEmptied ? listedVoters : [];
-  }
-
-  /**
-   * Whether the candidate's log is as up to date as that of every surviving voter. Raft lets a
-   * member with an empty log vote for anyone, so several such members could elect a lagging
-   * survivor.
-   */
-  #isBestSurvivor(candidate: Position): boolean {
-    const { nowMs, waitMs } = this.#options;
-    return this.#survivors().every((id) => {
-      const theirs = this.#compared.get(id);
-      return theirs ? isUpToDate(candidate, theirs) : this.#nowMs - nowMs >= waitMs(id);
-    });
-  }
-
-  /** Whether to accept a vote request or a MsgTimeoutNow. */
-  #mayHelpElect({ type, term, logTerm, index }: Message): boolean {
-    if (type === TIMEOUT_NOW) return this.mayCampaign;
-    const candidate = { term, lastTerm: logTerm, lastIndex: index };
-    return this.#isBestSurvivor(candidate) && (this.mayVote || this.#mayVoteAt(candidate));
-  }
-
-  /** Whether `strict` protection allows a vote for a candidate at this term and log position. */
-  #mayVoteAt(candidate: Position): boolean {
-    if (this.#isQuarantined || this.#options.protection !== "strict") return false;
-    return this.#isCovered(candidate);
+    return !this.#isQuarantined && this.#votes.mayCampaign;
   }
 
   /* Outgoing messages */
@@ -441,9 +316,9 @@ export class RollbackDetector {
       if (comparison === "stale") return false;
     }
     if (type === HELLO || type === HELLO_RESP || this.#isQuarantined) return false;
-    if (GUARDED.has(type) && this.#holdfastPeers.has(from) && !this.#compared.has(from))
+    if (GUARDED.has(type) && this.#holdfastPeers.has(from) && !this.#votes.hasCompared(from))
       return false;
-    if (ELECTING.has(type) && !this.#mayHelpElect(message)) return false;
+    if (ELECTING.has(type) && !this.#votes.mayHelpElect(message)) return false;
     this.#recordPromise(message);
     return true;
   }
@@ -465,7 +340,7 @@ export class RollbackDetector {
     const comparison = this.watermarks.observeEpoch(from, note.bootEpoch);
     if (comparison === "new") {
       this.#ackNote = undefined;
-      this.#compared.delete(from);
+      this.#votes.forget(from);
       if (before > 0) onNewBootEpoch(from);
     }
     for (const watermark of note.watermarks) {
@@ -506,8 +381,7 @@ export class RollbackDetector {
       watermark.epoch === bootEpoch.epoch && watermark.nonce === bootEpoch.nonce;
     if (message.type !== HELLO_RESP || !isCurrentEpoch || this.#isQuarantined) return;
     this.watermarks.shown(message.from);
-    const { rejectHint, logTerm, index } = message;
-    this.#compared.set(message.from, { term: rejectHint, lastTerm: logTerm, lastIndex: index });
+    this.#votes.compared(message);
   }
 
   /** Records the vote or log index that a response shows its sender to have made durable. */
@@ -533,7 +407,7 @@ export class RollbackDetector {
     for (const id of this.#holdfastPeers) {
       if (!isRemoved(id)) continue;
       this.#holdfastPeers.delete(id);
-      this.#compared.delete(id);
+      this.#votes.forget(id);
       this.#heard.delete(id);
     }
   }
@@ -553,12 +427,13 @@ export class RollbackDetector {
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     this.#ticks += 1;
+    this.#votes.tick(nowMs);
     if (this.#isQuarantined) return;
     const isEager = this.#ticks <= HANDSHAKES_EAGER || this.#ticks % HANDSHAKE_TICKS === 0;
     // Include peers that have contacted us, since a joining member has no member list yet.
-    const ids = new Set([...this.#holdfastPeers, ...this.#survivors()]);
+    const ids = new Set([...this.#holdfastPeers, ...this.#votes.survivors]);
     if (isEager) for (const { id } of this.#options.others()) ids.add(id);
-    for (const id of ids) if (!this.#compared.has(id)) this.#sendHandshake(HELLO, id);
+    for (const id of ids) if (!this.#votes.hasCompared(id)) this.#sendHandshake(HELLO, id);
   }
 
   /**
@@ -572,9 +447,7 @@ export class RollbackDetector {
   }
 
   #sendHandshake(type: number, to: bigint): void {
-    const { id, view, send } = this.#options;
-    const message = { ...emptyRaftMessage(), type, from: id, to };
-    const { term, lastTerm, lastIndex } = view();
-    send({ ...message, rejectHint: term, logTerm: lastTerm, index: lastIndex });
+    const { id, send } = this.#options;
+    send({ ...emptyRaftMessage(), ...this.#votes.describe(), type, from: id, to });
   }
 }
