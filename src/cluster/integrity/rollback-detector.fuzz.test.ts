@@ -87,6 +87,7 @@ class Host {
         const isLeaderOnDisk = isLeader;
         return { ...at, term, votedTerm, committed, applied, isLeader, isLeaderOnDisk };
       },
+      voters: () => this.#world.ids,
       others: () =>
         ids.filter((other) => other !== id).map((other) => ({ id: other, isVoter: true })),
       send: (message) => {

@@ -433,7 +433,9 @@ export class RollbackDetector {
     // Include peers that have contacted us, since a joining member has no member list yet.
     const ids = new Set([...this.#holdfastPeers, ...this.#votes.survivors]);
     if (isEager) for (const { id } of this.#options.others()) ids.add(id);
-    for (const id of ids) if (!this.#votes.hasCompared(id)) this.#sendHandshake(HELLO, id);
+    const isRepeated = this.#ticks % HANDSHAKE_TICKS === 0 && this.#votes.isAskingAgain;
+    for (const id of ids)
+      if (isRepeated || !this.#votes.hasCompared(id)) this.#sendHandshake(HELLO, id);
   }
 
   /**

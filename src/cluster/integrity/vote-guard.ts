@@ -2,6 +2,7 @@
  * Decides when a restarted member may vote and campaign. Its disk may have been rolled back, so it
  * first waits for the handshakes that could reveal that (docs/internals/integrity.md).
  */
+import { readUint64Le, writeUint64Le } from "#base";
 import { quorumSize } from "#quorum";
 import { type BootEpoch, type Message, MessageType } from "#wire";
 
@@ -19,6 +20,13 @@ export interface Position {
   readonly lastIndex: number;
 }
 
+/** What a peer reported in its handshake response. */
+interface Compared extends Position {
+  readonly applied: number;
+  /** All voters. Empty if it does not know them yet, or runs 0.7.0 or older. */
+  readonly voters: readonly bigint[];
+}
+
 export interface VoteGuardOptions {
   readonly id: bigint;
   readonly bootEpoch: BootEpoch;
@@ -30,6 +38,8 @@ export interface VoteGuardOptions {
   readonly view: () => Position & { readonly committed: number; readonly applied: number };
   /** All members but this one. */
   readonly others: () => readonly { readonly id: bigint; readonly isVoter: boolean }[];
+  /** All voters as of the applied index, this member included if it is one. */
+  readonly voters: () => readonly bigint[];
   /** The other voters, as listed by this member's peers. Used while the local log is empty. */
   readonly listedVoters?: readonly bigint[];
 }
@@ -40,6 +50,7 @@ export interface VoteGuardOptions {
  * unable to campaign.
  */
 const SURVIVOR_TICKS = 200;
+const ID_BYTES = 8;
 
 function isUpToDate(own: Position, { lastTerm, lastIndex }: Position): boolean {
   return own.lastTerm > lastTerm || (own.lastTerm === lastTerm && own.lastIndex >= lastIndex);
@@ -47,8 +58,8 @@ function isUpToDate(own: Position, { lastTerm, lastIndex }: Position): boolean {
 
 export class VoteGuard {
   readonly #options: VoteGuardOptions;
-  /** The position of each peer whose handshake is done. */
-  readonly #compared = new Map<bigint, Position>();
+  /** The peers whose handshake is done. */
+  readonly #compared = new Map<bigint, Compared>();
   #ticks = 0;
   #nowMs: number;
   #isVotingAllowed = false;
@@ -65,13 +76,27 @@ export class VoteGuard {
 
   /** The fields of a handshake that describe this member to a peer's guard. */
   describe(): Partial<Message> {
-    const { term, lastTerm, lastIndex } = this.#options.view();
-    return { rejectHint: term, logTerm: lastTerm, index: lastIndex };
+    const { term, lastTerm, lastIndex, applied, committed } = this.#options.view();
+    // While this member replays its log, its list of voters may be long outdated.
+    const voters = applied >= committed ? this.#options.voters() : [];
+    const context = Buffer.alloc(voters.length * ID_BYTES);
+    for (const [at, id] of voters.entries()) writeUint64Le(context, id, at * ID_BYTES);
+    return { rejectHint: term, logTerm: lastTerm, index: lastIndex, commit: applied, context };
   }
 
-  /** Records the response that completes the handshake with a peer. */
-  compared({ from, rejectHint, logTerm, index }: Message): void {
-    this.#compared.set(from, { term: rejectHint, lastTerm: logTerm, lastIndex: index });
+  /** Records a peer's handshake response. A later one counts only if it lists other voters. */
+  compared({ from, rejectHint, logTerm, index, commit, context }: Message): void {
+    const length = Math.floor(context.length / ID_BYTES);
+    const voters = Array.from({ length }, (_, at) => readUint64Le(context, at * ID_BYTES));
+    const known = this.#compared.get(from)?.voters;
+    if (known !== undefined && (length === 0 || known.join() === voters.join())) return;
+    const position = { term: rejectHint, lastTerm: logTerm, lastIndex: index };
+    this.#compared.set(from, { ...position, applied: commit, voters });
+  }
+
+  /** Whether to repeat completed handshakes, to learn that a missing voter was removed. */
+  get isAskingAgain(): boolean {
+    return this.#options.protection === "strict" && !this.mayVote && this.missing.length > 0;
   }
 
   hasCompared(id: bigint): boolean {
@@ -138,7 +163,22 @@ export class VoteGuard {
 
   /** Whether `strict` protection allows a vote for a candidate at this term and log position. */
   #mayVoteAt(candidate: Position): boolean {
-    return this.#options.protection === "strict" && this.#isCovered(candidate, this.#otherVoters());
+    if (this.#options.protection !== "strict") return false;
+    const newer = this.#newerVoters();
+    if (newer !== undefined && this.#isCovered(candidate, newer)) return true;
+    return this.#isCovered(candidate, this.#otherVoters());
+  }
+
+  /**
+   * The other voters according to the peer that has applied the most, if that is more than this
+   * member. This member cannot learn of a removal from its log until it has helped to elect a
+   * leader. The whole list is taken, because the peer may also know of added voters.
+   */
+  #newerVoters(): readonly bigint[] | undefined {
+    const { id: self, view } = this.#options;
+    const [newest] = [...this.#compared.values()].sort((a, b) => b.applied - a.applied);
+    if (newest === undefined || newest.applied <= view().applied) return undefined;
+    return newest.voters.includes(self) ? newest.voters.filter((id) => id !== self) : undefined;
   }
 
   /**

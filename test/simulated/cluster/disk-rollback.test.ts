@@ -515,3 +515,21 @@ test(`disk rollback: ${HISTORIES} random runs with clients, crashes and partitio
   t.diagnostic(`${putBack} disks put back`);
   assert.ok(putBack >= HISTORIES);
 });
+
+test("--rollback-protection=strict: one of three is removed while another is down, and both others restart → they elect a leader", async () => {
+  const settings = { rollbackProtection: "strict", strictReconfig: false } as const;
+  const cluster = await SimulatedCluster.start({ seed: 931, size: 3, settings });
+  const leader = await cluster.untilLeader();
+  await cluster.run(1_000);
+  const [removed, unaware] = cluster.followers();
+  unaware.crash();
+  await cluster.settled(
+    cluster.ask(leader, (member, waiter) => member.cluster.remove(removed.id, waiter)),
+  );
+  cluster.forget(removed);
+  for (const node of [...cluster.live]) node.crash();
+  await cluster.settled(Promise.all([leader.start(), unaware.start()]));
+  assert.equal((await cluster.untilLeader()).host, leader.host);
+  await cluster.put("key", "v");
+  await cluster.close();
+});

@@ -179,9 +179,6 @@ export class SimulatedCluster {
       },
       isAnyWrong: () =>
         [...this.nodes, ...this.forgotten].some((node) => node.mayBeDamaged || node.hasMisled),
-      areGone: (ids: unknown) =>
-        this.nodes.every(({ isRunning, wasRemoved }) => isRunning || wasRemoved) &&
-        !this.live.some(({ id }) => (ids as string[]).includes(formatId(id))),
       log: (host: string, level: string, message: string, fields?: object) =>
         this.note(`${host} ${level}: ${message} ${fields === undefined ? "" : text(fields)}`),
     };

@@ -25,26 +25,6 @@ test("known issue: a member loses its disk while it still has --join-incarnation
   await cluster.close();
 });
 
-test("known issue: --rollback-protection=strict, one of three is removed, and the others restart → no leader until one restarts with detect", async () => {
-  const settings = { rollbackProtection: "strict", strictReconfig: false } as const;
-  const cluster = await SimulatedCluster.start({ seed: 931, size: 3, settings });
-  const leader = await cluster.untilLeader();
-  await cluster.run(1_000);
-  const [removed, unaware] = cluster.followers();
-  unaware.crash();
-  await cluster.settled(
-    cluster.ask(leader, (member, waiter) => member.cluster.remove(removed.id, waiter)),
-  );
-  cluster.forget(removed);
-  for (const node of [...cluster.live]) node.crash();
-  await cluster.settled(Promise.all([leader.start(), unaware.start()]));
-  const waiting = unaware.running;
-  // The simulated operator restarts a member that reports waiting for a removed one.
-  await cluster.untilLeader();
-  assert.ok(unaware.running !== waiting, "a leader was elected without a restart");
-  await cluster.close();
-});
-
 test("known issue: a member is wiped again just as it has rejoined, and the leader restarts → the first ID's alarm stays", async () => {
   const cluster = await SimulatedCluster.start({ seed: 932, size: 3 });
   const leader = await cluster.untilLeader();

@@ -57,8 +57,6 @@ export interface NodeContext {
   readonly hasColdStores: boolean;
   /** Whether any member has or had an injected fault that integrity checks may report. */
   readonly isAnyWrong: () => boolean;
-  /** Whether all of the cluster's hosts are running, and none of them has one of these IDs. */
-  readonly areGone: (ids: unknown) => boolean;
   readonly progressIntervalMs: number;
   /** Another member has forwarded a call to this one. */
   readonly onForwarded: (call: ServerCall) => void;
@@ -329,12 +327,11 @@ export class ClusterNode {
   }
 
   /** Restarts the member as the server does; the data directory determines its identity. */
-  async #reopen(process: SimulatedProcess, options = {}): Promise<void> {
-    const member = await this.whileRunning(this.running.close()).catch(() => undefined);
-    void member;
+  async #reopen(process: SimulatedProcess): Promise<void> {
+    await this.whileRunning(this.running.close()).catch(() => undefined);
     if (process !== this.process || process.hasEnded) return;
     this.#end();
-    await this.start(options).catch(() => undefined);
+    await this.start().catch(() => undefined);
   }
 
   #logged(message: string, fields: LogFields | undefined): void {
@@ -347,11 +344,6 @@ export class ClusterNode {
     if (FORK_STATES.has(state))
       this.#context.invariants.forkReports.push(`${this.host}: ${message}`);
     if (message.startsWith("integrity: rejoined as ")) counts.comebacks += 1;
-    // As an operator would, turn strict rollback protection off if it waits for removed members.
-    if (state === "rollback-check-pending" && this.#context.areGone(fields?.["missing"])) {
-      const process = this.process;
-      process.after(1, () => void this.#reopen(process, { detects: true }));
-    }
     if (!message.startsWith("integrity: ")) return;
     // Ignore integrity errors that the simulated crash itself caused.
     if (fields?.["found"] === CRASHED) return;

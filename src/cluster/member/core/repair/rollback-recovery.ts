@@ -131,6 +131,8 @@ export class RollbackRecovery {
       waitMs: (other) => this.#handshakeWaitMs(other),
       view,
       others: () => this.#others(),
+      voters: () =>
+        options.state.current.machine.members().flatMap((row) => (row.isLearner ? [] : row.id)),
       listedVoters: options.knownPeers.flatMap((row) =>
         row.isLearner || row.id === id ? [] : row.id,
       ),
