@@ -60,6 +60,18 @@ export function replacedIds(alarms: readonly AlarmMember[]): bigint[] {
   return alarms.filter(({ alarm }) => alarm === AlarmType.TIME_TRAVEL).map((row) => row.memberId);
 }
 
+/**
+ * The ID for the member that replaces `replaced`: the lower half of that ID, followed by the lower
+ * half of `fresh`. Every later leader can thus tell which replacement an alarm belongs to.
+ */
+export function successorId(replaced: bigint, fresh: bigint): bigint {
+  return (BigInt.asUintN(32, replaced) << 32n) | BigInt.asUintN(32, fresh);
+}
+
+export function isSuccessor(id: bigint, replaced: bigint): boolean {
+  return id !== replaced && id === successorId(replaced, id);
+}
+
 function alarmOf(memberId: bigint, alarm: number, isScoped: boolean): AlarmMember {
   return isScoped ? { memberId, alarm, isScoped } : { memberId, alarm };
 }

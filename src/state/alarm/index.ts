@@ -1,3 +1,9 @@
-export { isHiddenAlarmRow, openAlarms, replacedIds } from "./alarm-set.ts";
+export {
+  isHiddenAlarmRow,
+  isSuccessor,
+  openAlarms,
+  replacedIds,
+  successorId,
+} from "./alarm-set.ts";
 export type * from "./types.ts";
 export { ALARM_FEATURE, alarmFields, type AlarmResult } from "./feature.ts";

@@ -225,6 +225,10 @@ class StateMachine implements Machine {
     this.#backend.put("meta", META_CONF_STATE, encodeConfStateRow(state));
   }
 
+  get removedMembers(): ReadonlySet<bigint> {
+    return this.#members.removed;
+  }
+
   isRemovedMember(id: bigint): boolean {
     return this.#members.isRemoved(id);
   }

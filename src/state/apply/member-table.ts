@@ -105,6 +105,10 @@ export class MemberTable {
     this.#list = undefined;
   }
 
+  get removed(): ReadonlySet<bigint> {
+    return this.#removed;
+  }
+
   isRemoved(id: bigint): boolean {
     return this.#removed.has(id);
   }

@@ -115,4 +115,5 @@ export interface Machine {
   confState(): ConfState | undefined;
   putConfState(state: ConfState): void;
   isRemovedMember(id: bigint): boolean;
+  readonly removedMembers: ReadonlySet<bigint>;
 }

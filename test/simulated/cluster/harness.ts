@@ -7,7 +7,7 @@
  */
 import type { ApplyResponse } from "#apply";
 import { Prng } from "#base";
-import { deriveMemberId, formatId } from "#datadir";
+import { deriveMemberId } from "#datadir";
 import { EtcdError, errors } from "#errors";
 import type { ServerCall } from "#grpc";
 import { requesterOf } from "#scheduler";

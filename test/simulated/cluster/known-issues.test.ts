@@ -24,32 +24,3 @@ test("known issue: a member loses its disk while it still has --join-incarnation
   assert.equal((await cluster.untilLeader()).host, behind.host);
   await cluster.close();
 });
-
-test("known issue: a member is wiped again just as it has rejoined, and the leader restarts → the first ID's alarm stays", async () => {
-  const cluster = await SimulatedCluster.start({ seed: 932, size: 3 });
-  const leader = await cluster.untilLeader();
-  await cluster.run(1_000);
-  const [node] = cluster.followers();
-  const { id } = node;
-  const hasRejoinedAfter = (oldId) => () => {
-    const rows = cluster.leader()?.running.members() ?? [];
-    return rows.filter((row) => row.id !== oldId && !row.isLearner && row.name).length === 3;
-  };
-  node.wipe();
-  await cluster.settled(node.start());
-  await cluster.until(hasRejoinedAfter(id), "the first repair");
-  const secondId = node.id;
-  node.wipe();
-  leader.kill();
-  await cluster.settled(leader.start());
-  await cluster.untilLeader();
-  await cluster.settled(node.start());
-  await cluster.until(hasRejoinedAfter(secondId), "the second repair");
-  await cluster.run(10_000);
-  await cluster.put("key", "v");
-  assert.deepEqual(
-    leader.running.alarms().map(({ memberId }) => memberId),
-    [id],
-  );
-  await cluster.close();
-});

@@ -136,9 +136,8 @@ test("AlarmRaiser: clears NOSPACE and CORRUPT of removed members only, once each
     { memberId: 3n, alarm: AlarmType.TIME_TRAVEL },
   ];
   alarms.rows.push(...rows);
-  const isRemoved = (id: bigint): boolean => id === 3n;
-  raiser.clearRemoved(isRemoved);
-  raiser.clearRemoved(isRemoved);
+  raiser.clearRemoved(new Set([3n]));
+  raiser.clearRemoved(new Set([3n]));
   const cleared = proposed.map(({ operation }) => operation);
   const action = AlarmAction.DEACTIVATE;
   assert.deepEqual(

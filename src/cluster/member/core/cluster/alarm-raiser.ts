@@ -1,5 +1,5 @@
 /** Raises and clears alarms through the log, with one proposal in flight for each alarm. */
-import type { AlarmSet } from "#alarm";
+import { type AlarmSet, isSuccessor } from "#alarm";
 import type { LogFields, Logger } from "#io";
 import { AlarmAction, type AlarmMember, type AlarmRequest, AlarmType } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
@@ -114,12 +114,15 @@ export class AlarmRaiser {
     this.#propose(AlarmAction.DEACTIVATE, { memberId: id, alarm: AlarmType.NOSPACE });
   }
 
-  /** Clears the alarms that removed members left behind. The leader calls it regularly. */
-  clearRemoved(isRemoved: (id: bigint) => boolean): void {
+  /** Clears the alarms that `removed` members left behind. The leader calls it regularly. */
+  clearRemoved(removed: ReadonlySet<bigint>): void {
     for (const { memberId, alarm } of this.#options.state.current.alarmSet.list()) {
-      // Skip the TIME_TRAVEL (disk rollback) alarm: the removed member's replacement clears it.
-      const isOfDisk = alarm === AlarmType.NOSPACE || alarm === AlarmType.CORRUPT;
-      if (!isOfDisk || !isRemoved(memberId) || this.#isRaising(alarm, memberId)) continue;
+      // TIME_TRAVEL marks a replacement. The new member clears it, unless it was removed too.
+      const isLeft =
+        alarm === AlarmType.TIME_TRAVEL
+          ? [...removed].some((id) => isSuccessor(id, memberId))
+          : removed.has(memberId);
+      if (!isLeft || this.#isRaising(alarm, memberId)) continue;
       this.#propose(AlarmAction.DEACTIVATE, { memberId, alarm });
     }
   }

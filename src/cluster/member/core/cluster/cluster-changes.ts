@@ -88,6 +88,7 @@ export class ClusterChanges {
     isLearner: boolean,
     waiter: Waiter<MembershipChange>,
     isReplacement = false,
+    replaces?: bigint,
   ): void {
     const { clock, digests, newRequestId } = this.#options;
     const learnersMax = this.#options.learnersMax();
@@ -96,6 +97,7 @@ export class ClusterChanges {
       requestId: newRequestId(),
       peerUrls,
       isLearner,
+      replaces,
       unixSeconds: clock.wallMs() / 1000,
       // A learner that replaces a lost member may exceed the limit on learners.
       learnersMax: isReplacement ? Math.max(learnersMax, learners + 1) : learnersMax,

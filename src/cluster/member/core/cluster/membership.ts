@@ -5,6 +5,7 @@
  * Conflicts with existing members are checked at apply time, identically on every member, because
  * the proposer's table may be stale.
  */
+import { successorId } from "#alarm";
 import { decodeMemberRecord, encodeMemberRecord, type MemberRecord } from "#apply";
 import { unlessMalformed } from "#base";
 import { deriveMemberId } from "#datadir";
@@ -41,6 +42,8 @@ export interface AddPlan {
   readonly unixSeconds: number;
   /** The proposer's --max-learners, carried in the change so that all members apply one limit. */
   readonly learnersMax: number;
+  /** The ID of the lost member that the new one replaces. */
+  readonly replaces?: bigint | undefined;
 }
 
 /** Builds the ConfChange that adds a member, whose new ID is the change's `nodeId` (CL-01). */
@@ -48,8 +51,9 @@ export function planAdd(plan: AddPlan, digests: Digests): ConfChange | EtcdError
   const peerUrls = parsePeerUrls(plan.peerUrls);
   if (!Array.isArray(peerUrls)) return peerUrls;
   peerUrls.sort();
-  const id = deriveMemberId(peerUrls, String(Math.floor(plan.unixSeconds)), digests);
-  const { isLearner, learnersMax } = plan;
+  const { isLearner, learnersMax, replaces } = plan;
+  const derived = deriveMemberId(peerUrls, String(Math.floor(plan.unixSeconds)), digests);
+  const id = replaces === undefined ? derived : successorId(replaces, derived);
   const record = { id, peerUrls, isLearner, name: "", clientUrls: [] };
   const hasCustomLimit = isLearner && learnersMax !== LEARNERS_MAX;
   const text = encodeMemberRecord(record);

@@ -128,7 +128,7 @@ export class FileMonitor {
   tick(nowMs: number): void {
     const { raft, alarms, state } = this.#options;
     this.#disk.tick(nowMs);
-    if (raft.isLeader) alarms.clearRemoved((id) => state.current.machine.isRemovedMember(id));
+    if (raft.isLeader) alarms.clearRemoved(state.current.machine.removedMembers);
     if (nowMs >= this.#saveAtMs) this.#saveMembers(nowMs);
   }
 

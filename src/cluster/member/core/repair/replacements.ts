@@ -4,7 +4,7 @@
  *
  * A TIME_TRAVEL alarm on the old ID marks the replacement as in progress, so that the next leader
  * can continue it. The alarm is raised before the removal. The new member clears it once it has the
- * old member's role; if it is lost before that, the leader that added it does.
+ * old member's role; if it is removed before that, the leader does (alarm-raiser.ts).
  */
 import { type AlarmSet, replacedIds } from "#alarm";
 import { errors } from "#errors";
@@ -12,7 +12,7 @@ import type { IncarnationFilter } from "#integrity";
 import type { Logger } from "#io";
 import { type LostMember, type PeerMember, type PeerNetwork, RUNS_ELSEWHERE } from "#peer-api";
 import { quorumSize } from "#quorum";
-import { AlarmAction, type AlarmRequest, AlarmType } from "#wire";
+import { AlarmAction, AlarmType } from "#wire";
 import type { ApplyResponse, Machine } from "#apply";
 import { formatId } from "#datadir";
 import type { ClusterChanges } from "../cluster/cluster-changes.ts";
@@ -49,8 +49,6 @@ export class Replacements {
   readonly #options: ReplacementsOptions;
   /** Whether a replacement is running. Only one may run at a time. */
   #isBusy = false;
-  /** For each learner that this process has added, the ID that it replaced. */
-  readonly #predecessors = new Map<bigint, bigint>();
 
   constructor(options: ReplacementsOptions) {
     this.#options = options;
@@ -103,11 +101,7 @@ export class Replacements {
         "member-id": formatId(lost.id),
         "member-peer-urls": row.peerUrls,
       });
-      await this.#propose({ action: AlarmAction.ACTIVATE, memberId: lost.id, isScoped: true });
-      const predecessor = this.#predecessors.get(lost.id);
-      if (predecessor !== undefined && this.#isMarked(predecessor))
-        await this.#propose({ action: AlarmAction.DEACTIVATE, memberId: predecessor });
-      this.#predecessors.delete(lost.id);
+      await this.#mark(lost.id);
       // A removal proposed by the previous leader may have been applied in the meantime.
       if (this.#members().some(({ id }) => id === lost.id)) {
         await promised<MembershipChange>((waiter) => changes.removeLost(lost.id, waiter));
@@ -142,10 +136,9 @@ export class Replacements {
     if (present !== undefined && present.name !== "") throw errors.PeerURLExist;
     if (present === undefined) {
       const { changes } = this.#options;
-      await promised<MembershipChange>((waiter) => changes.add(peerUrls, true, waiter, true));
+      await promised<MembershipChange>((waiter) => changes.add(peerUrls, true, waiter, true, id));
     }
     const added = this.#members().filter(isThere);
-    for (const successor of added) this.#predecessors.set(successor.id, id);
     const successors = added.map((member) => ({ ...member, staysLearner: isLearner }));
     return [...successors, ...this.#members().filter((member) => !isThere(member))];
   }
@@ -154,9 +147,10 @@ export class Replacements {
     return replacedIds(this.#options.state.current.alarmSet.list()).includes(id);
   }
 
-  async #propose(request: Omit<AlarmRequest, "alarm">): Promise<void> {
+  async #mark(memberId: bigint): Promise<void> {
     const { proposer } = this.#options;
-    const alarm = { ...request, alarm: AlarmType.TIME_TRAVEL };
+    const action = AlarmAction.ACTIVATE;
+    const alarm = { action, memberId, alarm: AlarmType.TIME_TRAVEL, isScoped: true };
     await promised<ApplyResponse>((waiter) => proposer.propose({ kind: "alarm", alarm }, waiter));
   }
 
