@@ -50,6 +50,7 @@ export const HEADER = {
   replacing: "x-holdfast-replacing",
   holdsData: "x-holdfast-holds-data",
   tokenIds: "x-holdfast-tokens",
+  joinFlags: "x-holdfast-join-flags",
   keptMinorVersion: "x-holdfast-compat",
   parent: "x-holdfast-parent",
   snapshotCold: "x-holdfast-cold",

@@ -127,6 +127,8 @@ export interface PeerReport {
    * JSON. Since 0.6.0.
    */
   readonly lineage?: string | undefined;
+  /** The IDs, in hex, of the members whose last start had --join-incarnation. Since 0.8.0. */
+  readonly joinFlags?: readonly string[] | undefined;
 }
 
 /**

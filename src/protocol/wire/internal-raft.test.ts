@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { ByteReader } from "#base";
 import { decodeRaftRequest, marshalRaftRequest } from "./internal-raft.ts";
 import { CODECS, type RaftOperation } from "./operations.ts";
+import { RECORD_NAMES } from "./records.ts";
 
 const header = { memberPrefix: 1, sequence: 2, username: "", authRevision: 0 };
 
@@ -41,4 +42,17 @@ test("marshalRaftRequest: the replicated records keep their field numbers and or
   const hex = marshalRaftRequest({ header, operation }).toString("hex");
   assert.ok(hex.endsWith("aa51121200aa060161b2060162ba060163f2060164"), hex);
   assert.deepEqual(roundTrip(operation), operation);
+});
+
+test("marshalRaftRequest: no replicated record shares its field with another part of the entry", () => {
+  const attributes = { name: "", clientUrls: [] };
+  for (const name of [...RECORD_NAMES, "waived"]) {
+    const operation = {
+      kind: "memberAttributesSet",
+      memberId: 0n,
+      attributes,
+      [name]: "a",
+    } as const;
+    assert.deepEqual(roundTrip(operation), operation);
+  }
 });

@@ -42,6 +42,7 @@ const OTHERS: readonly RaftOperation[] = [
     features: "{}",
     priorities: '{"revision":1}',
     tokenId: "aa",
+    joinFlags: "+1",
   },
   {
     kind: "alarm",
@@ -116,7 +117,8 @@ for (const [how, replay] of [
     assert.ok(stored.leases.has(7n) && stored.v2.isActive && stored.quota.isUsed);
     assert.equal(stored.quota.lastIndex, 0);
     assert.deepEqual(stored.alarms.list(), []);
-    for (const { text } of [stored.fleet, stored.features, stored.priorities, stored.tokenId]) {
+    const { fleet, features, priorities, tokenId, joinFlags } = stored;
+    for (const { text } of [fleet, features, priorities, tokenId, joinFlags]) {
       assert.equal(text, undefined);
     }
   });

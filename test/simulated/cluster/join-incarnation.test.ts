@@ -1,6 +1,7 @@
 /** Members move from one incarnation to another with --join-incarnation, one at a time. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { pathsOf } from "#datadir";
 import { SimulatedCluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
@@ -93,4 +94,60 @@ test("two incarnations: a member of one loses its disk while the other runs → 
     wiped.member?.incarnation === incarnation && wiped.running.currentRevision === currentRevision;
   await cluster.until(isBack, "the member's data");
   cluster.abandon();
+});
+
+async function removeWal(node: ClusterNode) {
+  const { wal } = pathsOf("/data/member.etcd");
+  node.crash();
+  node.diskDelayMaxMs = 0;
+  await node.disk.remove(wal);
+}
+
+/** A member with the flag loses `lost` while the only other holder of a write is down. */
+async function leftOverFlag(lost: "disk" | "WAL") {
+  const cluster = await SimulatedCluster.start({ seed: 930, size: 3 });
+  const leader = await cluster.untilLeader();
+  await cluster.run(1_000);
+  const [behind, flagged] = cluster.followers();
+  const flags = { joinIncarnation: leader.running.incarnation };
+  await cluster.settled(flagged.stop());
+  await cluster.settled(flagged.start(flags));
+  await cluster.run(2_000);
+  await cluster.settled(behind.stop());
+  await cluster.put("last", "v");
+  const { currentRevision } = leader.running;
+  leader.crash();
+  if (lost === "disk") flagged.wipe();
+  else await removeWal(flagged);
+  flagged.wasRolledBack = true;
+  flagged.listedUrls = cluster.nodes.flatMap((node) => node.peerUrls);
+  await cluster.settled(behind.start());
+  await cluster.run(3_000);
+  const refusal = lost === "disk" ? /is left over from before/ : /there is no WAL/;
+  await assert.rejects(cluster.settled(flagged.start(flags)), refusal);
+  return { cluster, leader, behind, flagged, flags, currentRevision };
+}
+
+for (const lost of ["disk", "WAL"] as const) {
+  test(`--join-incarnation: left over when the member loses its ${lost} → it does not vote, and no write is lost`, async () => {
+    const { cluster, leader, flagged, flags, currentRevision } = await leftOverFlag(lost);
+    await cluster.settled(leader.start());
+    await cluster.untilLeader();
+    await cluster.run(1_000);
+    await cluster.settled(flagged.start(flags));
+    const hasWrite = ({ member }: ClusterNode) => member?.currentRevision === currentRevision;
+    await cluster.until(() => cluster.nodes.every(hasWrite), "the last write on every member");
+    await cluster.close();
+  });
+}
+
+test("--join-incarnation: given again after a start without it → the empty member votes", async () => {
+  const { cluster, behind, flagged, flags } = await leftOverFlag("disk");
+  cluster.invariants.mayFork = true;
+  await cluster.settled(flagged.start());
+  await cluster.run(1_000);
+  await cluster.settled(flagged.stop());
+  await cluster.settled(flagged.start(flags));
+  assert.equal((await cluster.untilLeader()).host, behind.host);
+  await cluster.close();
 });

@@ -62,7 +62,8 @@ export class Runner {
     core.repair.start();
     driver.wake();
     core.elections.campaignIfAlone();
-    this.published = publish({ ...core, attributes, tokenId: owner.tokenId });
+    const { tokenId, hasJoinFlag = false } = owner;
+    this.published = publish({ ...core, attributes, tokenId, hasJoinFlag });
     void this.published.then((isPublished) => (lifecycle.isPublished = isPublished));
   }
 

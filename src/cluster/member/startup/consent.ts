@@ -1,22 +1,27 @@
 /**
  * `--accept-rollback` and `--join-incarnation` can discard writes, so each takes effect only once.
- * A flag that is left in the configuration is ignored at later starts.
+ * A flag that is left in the configuration is ignored at later starts. The peers also record
+ * `--join-incarnation`, because it acts on an empty directory, where the local record is gone.
  */
 import { type DataDirectory, readPeers, readUsedFlags, writeUsedFlags } from "#datadir";
-import type { OpenMemberOptions } from "./options.ts";
+import type { Opening, OpenMemberOptions } from "./options.ts";
 
 type Consent = Pick<OpenMemberOptions, "acceptsRollback" | "joinIncarnation">;
 type Options = Consent & Pick<OpenMemberOptions, "disk" | "logger">;
 
 const ACCEPT = "--accept-rollback";
+const JOIN = "--join-incarnation";
 
 function flagsOf({ acceptsRollback, joinIncarnation }: Consent): string[] {
-  const join = joinIncarnation === undefined ? [] : [`--join-incarnation=${joinIncarnation}`];
+  const join = joinIncarnation === undefined ? [] : [`${JOIN}=${joinIncarnation}`];
   return acceptsRollback ? [ACCEPT, ...join] : join;
 }
 
 /** Returns the flags that have not taken effect before, and warns about flags already used. */
-export async function unusedConsent(options: Options, paths: DataDirectory): Promise<Consent> {
+export async function unusedConsent(
+  options: Options,
+  paths: DataDirectory,
+): Promise<Consent & Pick<Opening, "hasJoinFlag" | "hadJoinFlag">> {
   const { disk, logger } = options;
   let { acceptsRollback, joinIncarnation } = options;
   const used = await readUsedFlags({ disk, paths });
@@ -30,7 +35,9 @@ export async function unusedConsent(options: Options, paths: DataDirectory): Pro
         `delete ${paths.usedFlags} and restart`,
     );
   }
-  return { acceptsRollback, joinIncarnation };
+  const hasJoinFlag = options.joinIncarnation !== undefined;
+  const hadJoinFlag = used.some((flag) => flag.startsWith(JOIN));
+  return { acceptsRollback, joinIncarnation, hasJoinFlag, hadJoinFlag };
 }
 
 /**

@@ -209,6 +209,7 @@ async function readDiskFacts(recovery: Recovery): Promise<DiskFacts> {
     lineage,
     rejoin,
     wanted: discovery && recovery.joinIncarnation,
+    mayBeLeftOver: recovery.hadJoinFlag || known === undefined,
     isForced,
   };
 }

@@ -49,6 +49,8 @@ export interface OpenMemberOptions
 export interface Opening extends OpenMemberOptions {
   readonly paths: DataDirectory;
   readonly rejoin: Rejoin | undefined;
+  /** Whether the directory records that its previous start had --join-incarnation. */
+  readonly hadJoinFlag: boolean;
   readonly eventLog: EventLog;
   readonly walOptions: WalOptions;
 }

@@ -49,6 +49,8 @@ export interface DiskFacts {
   readonly rejoin: Rejoin | undefined;
   /** The incarnation ID given with --join-incarnation. */
   readonly wanted: string | undefined;
+  /** False if the directory shows that its previous start did not have that flag. */
+  readonly mayBeLeftOver: boolean;
   /** Whether --force-new-cluster is given, and is not just left over from an earlier use. */
   readonly isForced: boolean;
 }

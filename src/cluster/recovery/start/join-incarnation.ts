@@ -14,6 +14,8 @@ export interface JoinIncarnationOptions {
   /** The cluster incarnation ID of the data directory; undefined if it has none. */
   readonly own: string | undefined;
   readonly hasData: boolean;
+  /** False if the data directory shows that its previous start did not have the flag. */
+  readonly mayBeLeftOver: boolean;
   /** The writes that the flag discards. */
   readonly lineage: Lineage;
   readonly peerUrls: readonly string[];
@@ -50,6 +52,15 @@ export function planJoinIncarnation(
   // Replacing this member takes a quorum. If the cluster has no leader, the member keeps its ID so
   // that it can vote.
   const isVoteNeeded = join.recovery === "replace" && report.leader === 0n;
+  const hadFlag = holders.some(({ joinFlags }) => joinFlags?.includes(formatId(row.id)));
+  if (isVoteNeeded && hadFlag && options.mayBeLeftOver) {
+    return new DataDirectoryError(
+      `${refused}: --join-incarnation is left over from before this member lost its data, and ` +
+        "its vote could now elect a member that lacks acknowledged writes; remove the flag, and " +
+        "start the stopped members. If they are lost for good, run `holdfast disaster` on a " +
+        "survivor, or start this member once without the flag and then with it",
+    );
+  }
   const learner = isVoteNeeded ? learnerAhead(holders) : undefined;
   if (learner !== undefined) {
     return new DataDirectoryError(

@@ -14,6 +14,8 @@ export interface PublishOptions {
   readonly attributes: MemberAttributes;
   /** Hash of this member's --initial-cluster-token, which the cluster records. */
   readonly tokenId: string | undefined;
+  /** Whether this start has --join-incarnation, which the cluster records too. */
+  readonly hasJoinFlag: boolean;
   readonly proposer: Pick<Proposer, "propose">;
   readonly snapshots: { readonly isArriving: boolean };
   readonly timers: Timers;
@@ -30,6 +32,7 @@ export async function publish(options: PublishOptions): Promise<boolean> {
     memberId: id,
     attributes,
     ...(tokenId && { tokenId }),
+    joinFlags: `${options.hasJoinFlag ? "+" : "-"}${formatId(id)}`,
   } as const;
   for (let isFirst = true; ; isFirst = false) {
     const error = await new Promise<EtcdError | undefined>((resolve) =>
