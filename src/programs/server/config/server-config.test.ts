@@ -402,3 +402,10 @@ test("config: a path through the parent directory, however written → is made a
   }
   assert.equal(resolve({ "data-dir": "..data" }).dataDirectory, "..data");
 });
+
+test("config: an http metrics URL beside the cluster secret → a warning only if other hosts reach it", () => {
+  const warned = (url: string) =>
+    warningsOf({ "cluster-secret-file": "secret", "listen-metrics-urls": url }).join();
+  assert.doesNotMatch(warned("http://127.0.0.1:2381"), /without TLS/);
+  assert.match(warned("http://0.0.0.0:2381"), /without TLS/);
+});

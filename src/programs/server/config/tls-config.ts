@@ -154,7 +154,9 @@ function sideOf(flags: Flags, prefix: Prefix): TlsSide {
 /** Rejects https URLs without a certificate, and warns of http URLs if there is a certificate. */
 export function checkTls(config: ServerConfig, warnings: string[]): void {
   const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls, listenPeerUrls } = config;
-  const clientUrls = [...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls];
+  // Plain metrics on a loopback address are how local probes work without a certificate.
+  const metricsUrls = listenMetricsUrls.filter((url) => isTlsUrl(url) || isExposedUrl(url));
+  const clientUrls = [...listenClientUrls, ...listenClientHttpUrls, ...metricsUrls];
   const { clientTls, peerTls } = config;
   const exposed = [...config.advertisePeerUrls, ...listenPeerUrls].find(isExposedUrl);
   if (peerTls.usesSecret && peerTls.movesFrom === undefined && exposed !== undefined) {
