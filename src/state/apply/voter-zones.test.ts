@@ -4,7 +4,7 @@ import { MemoryBackend } from "#fakes/memory-backend";
 import { RECORDS } from "#wire";
 import { VOTER_ZONES_FEATURE } from "./voter-zones.ts";
 
-test("voter zones: an export to etcd → refused until they are cleared", () => {
+test("voter zones: an export to etcd → a warning until they are cleared", () => {
   const { beforeExport } = VOTER_ZONES_FEATURE;
   assert.ok(beforeExport !== "nothing");
   const noticeWith = (voterZones: string[]) => {
@@ -12,6 +12,6 @@ test("voter zones: an export to etcd → refused until they are cleared", () => 
     backend.put("cluster", RECORDS.fleet.key, Buffer.from(JSON.stringify({ voterZones })));
     return beforeExport(backend, { hasV2Api: false });
   };
-  assert.match(JSON.stringify(noticeWith(["east"])), /^{"refusal":.*voter-zones --clear/);
+  assert.match(JSON.stringify(noticeWith(["east"])), /^{"warning":.*voter-zones --clear/);
   assert.equal(noticeWith([]), undefined);
 });

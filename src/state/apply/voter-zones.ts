@@ -43,17 +43,16 @@ export const VOTER_ZONES_FEATURE: StoredFeature<VoterZones, never, never> = {
     const row = backend.get("meta", META_CONF_STATE);
     const learners = (row && decodeConfStateRow(row))?.learners.length ?? 0;
     const { isSet } = new VoterZones(new StoredRecord(backend, "fleet")).fields;
+    const warnings: string[] = [];
     if (isSet) {
-      return {
-        refusal:
-          "the fleet has voter zones, so a Holdfast leader would not replicate to etcd; start " +
-          `the member, and ${CLEAR}`,
-      };
+      warnings.push(
+        `a Holdfast leader sends etcd nothing while there are voter zones, so ${CLEAR}, or ` +
+          "export all members before you start any",
+      );
     }
-    if (learners <= 1) return undefined;
-    return {
-      warning: `replicas are learners to etcd, so start it with --max-learners=${learners}`,
-    };
+    if (learners > 1)
+      warnings.push(`replicas are learners to etcd, so start it with --max-learners=${learners}`);
+    return warnings.length === 0 ? undefined : { warning: warnings.join("; ") };
   },
   downgrade: {
     isInUse: (zones) => zones.fields.isSet,
