@@ -190,8 +190,9 @@ async function withRunning(
     const ask = (): Promise<boolean | undefined> =>
       recoverThroughAgent(directory, { stdout: (text) => io.stdout(text), confirm });
     let isRecovered = await ask();
-    if (isRecovered === undefined && through === "agent or member" && (await isInUse(directory))) {
-      isRecovered = await withRequestedSocket(directory, ask);
+    if (isRecovered === undefined && through === "agent or member") {
+      if ((await lockError(directory)) instanceof DirectoryInUse)
+        isRecovered = await withRequestedSocket(directory, ask);
     }
     if (isRecovered !== undefined) return isRecovered ? Exit.SUCCESS : Exit.REFUSED;
   } finally {
@@ -205,27 +206,22 @@ async function withRunning(
 
 /** What the directory's lock says about why no agent or member has answered. */
 async function whyUnanswered(directory: string): Promise<string> {
+  const error = await lockError(directory);
+  if (error === undefined) return `nothing is running on ${directory}`;
+  if (error instanceof DirectoryInUse)
+    return `the process that uses ${directory} does not answer this command, so stop it first`;
+  return `cannot tell whether anything is running on ${directory}: ${error.message}`;
+}
+
+/** Why the directory's lock cannot be taken. Undefined if it can, or if there is no directory. */
+async function lockError(directory: string): Promise<Error | undefined> {
   try {
     if (await hostDisk.exists(directory))
       await (await takeLock({ directory, walDirectory: undefined })).release();
-    return `nothing is running on ${directory}`;
+    return undefined;
   } catch (error) {
-    if (error instanceof DirectoryInUse)
-      return `the process that uses ${directory} does not answer this command, so stop it first`;
-    const { message } = explainFileError(error);
-    return `cannot tell whether anything is running on ${directory}: ${message}`;
+    return error instanceof DirectoryInUse ? error : explainFileError(error);
   }
-}
-
-/**
- * Whether another process holds the directory's lock. Other errors are ignored here, and reported
- * when the directory is read.
- */
-function isInUse(directory: string): Promise<boolean> {
-  return takeLock({ directory, walDirectory: undefined }).then(
-    (lock) => lock.release().then(() => false),
-    (error: unknown) => error instanceof DirectoryInUse,
-  );
 }
 
 async function askYes(
