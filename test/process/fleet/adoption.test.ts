@@ -8,7 +8,7 @@ import { checkOutRelease, skipWithoutRelease } from "../../support/harness/relea
 import { Fleet, type Host, Load, withRole } from "./harness.ts";
 
 function skipRelease(): string | false {
-  return SKIP_UNLESS_LONG || skipWithoutRelease("0.5.0");
+  return SKIP_UNLESS_LONG || skipWithoutRelease("0.6.0");
 }
 
 function ready(host: Host): Promise<void> {
@@ -71,8 +71,8 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
 
 test("fleet: adopts a cluster that was started with etcd's flags", (t) => adopt(t, undefined));
 
-test("fleet: upgrades and adopts a cluster running Holdfast 0.5.0", { skip: skipRelease() }, (t) =>
-  adopt(t, checkOutRelease("0.5.0")),
+test("fleet: upgrades and adopts a cluster running Holdfast 0.6.0", { skip: skipRelease() }, (t) =>
+  adopt(t, checkOutRelease("0.6.0")),
 );
 
 test("fleet: agents start on the data of separate clusters → each warns, and health fails", async (t) => {
