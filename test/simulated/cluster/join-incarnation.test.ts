@@ -81,6 +81,47 @@ for (const change of ["changes", "removes"]) {
   });
 }
 
+test("--join-incarnation: removed before the member has joined → it does not vote in its old cluster, and no write is lost", async () => {
+  const { cluster, survivor, old, restart } = await twoIncarnations(5);
+  const leader = await cluster.untilLeader();
+  const { incarnation } = leader.running;
+  const [behind, spare, moved] = cluster.followers();
+  // With three voters left, `behind` and `moved` are a quorum.
+  await cluster.run(6_000);
+  for (const id of [cluster.bootstrapId(survivor), spare.id]) await cluster.remove(id);
+  cluster.forget(spare);
+  await cluster.untilApplied();
+  behind.crash();
+  await cluster.put("last", "v");
+  leader.crash();
+  await restart(survivor);
+  await restart(moved, old);
+  await cluster.run(1_000);
+  survivor.crash();
+  await restart(moved);
+  await restart(behind);
+  await cluster.run(30_000);
+  assert.equal(cluster.leader()?.host, undefined);
+  await restart(leader);
+  await cluster.until(() => cluster.read(behind, "last") === "v", "the last write");
+  await cluster.until(() => moved.member?.incarnation === incarnation, "a rejoin");
+  cluster.abandon();
+});
+
+test("--join-incarnation: removed before the member has joined, then given again → the member joins", async () => {
+  const { cluster, survivor, old, restart, finish } = await twoIncarnations(6);
+  const first = cluster.followers()[0] as ClusterNode;
+  await restart(survivor);
+  await restart(first, old);
+  for (const node of cluster.live) if (node !== survivor) node.crash();
+  await restart(first);
+  await cluster.run(5_000);
+  await restart(first, old);
+  await cluster.run(1_000);
+  assert.equal(first.running.isQuarantined, false);
+  await finish(first);
+});
+
 // Regression: the empty member passed on the survivor's watermarks, which made its new peers look
 // rolled back. They took that for a fork, and never sent it any data.
 test("two incarnations: a member of one loses its disk while the other runs → it rejoins its own", async () => {

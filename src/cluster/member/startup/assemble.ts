@@ -28,7 +28,7 @@ export interface Assembled {
 
 export async function resume(facts: Gathered, force: Permit | undefined): Promise<Assembled> {
   const { recovery, known } = facts;
-  const boot = await beginBootEpoch(recovery, facts.log, undefined);
+  const boot = await beginBootEpoch(facts, undefined);
   const isListed = recovery.local.machine.members().some(({ id }) => id === known?.id);
   const knownPeers = recovery.loss === undefined && isListed ? [] : (known?.members ?? []);
   return assemble(facts, force, { boot, knownPeers });
@@ -57,7 +57,7 @@ export async function create(
     known = { clusterId, id, members, origin };
     await writePeers(disk, paths, known);
   }
-  const boot = await beginBootEpoch(recovery, undefined, join);
+  const boot = await beginBootEpoch(facts, join);
   const created = await createLog(recovery, startMode);
   known ??= { ...created, origin: "empty" };
   // Clone detection needs peers.json, so a bootstrapping member must also write it before it runs.

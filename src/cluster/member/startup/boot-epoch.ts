@@ -16,13 +16,13 @@ import {
 import { type Lineage, permitWithoutData } from "#lineage";
 import { type JoinMode, rejoinNote } from "#recovery";
 import type { BootState } from "../core/repair/rollback-recovery.ts";
+import type { Gathered } from "./gather.ts";
 import type { RaftLogFound } from "./log-recovery.ts";
 import type { Opening, Recovery } from "./options.ts";
 
 /** Starts a new boot epoch, and makes it durable before any peer can learn of it. */
 export async function beginBootEpoch(
-  opening: Recovery,
-  log: RaftLogFound | undefined,
+  { recovery: opening, log, own }: Gathered,
   join: JoinMode | undefined,
 ): Promise<BootState> {
   const { disk, paths, clock, entropy, logger, acceptsRollback, forceNewCluster } = opening;
@@ -41,8 +41,13 @@ export async function beginBootEpoch(
     logger.warn("cannot read the boot epoch file; starting a new epoch", { path: paths.bootEpoch });
   const isForced = acceptsRollback || forceNewCluster || join?.recovery === "accept-loss";
   const epoch = isForced ? withNewBase(next, wallMs) : next;
-  const stored = join?.recovery === "replace" ? withLoss(epoch, EMPTY_DATA_DIRECTORY) : epoch;
   let { rejoin } = opening;
+  // --join-incarnation accepts a loss only for its incarnation. Without the flag, a member that has
+  // not joined yet listens to its old cluster again, where it must not vote without its data.
+  const isUnchosen = own === undefined && !opening.hasJoinFlag && !acceptsRollback;
+  const withdrawn = isUnchosen && rejoin?.recovery === "accept-loss" ? rejoin : undefined;
+  const isLost = join?.recovery === "replace" || withdrawn !== undefined;
+  const stored = isLost ? withLoss(epoch, EMPTY_DATA_DIRECTORY) : epoch;
   if (rejoin === undefined && join?.replaces !== undefined) {
     rejoin = { ...rejoinNote(join, "empty"), stage: "joining" };
     await writeRejoin(
@@ -54,6 +59,11 @@ export async function beginBootEpoch(
     );
   }
   await writeBootEpoch(disk, paths.bootEpoch, stored);
+  if (withdrawn !== undefined) {
+    // Written after the loss, so that a crash between the two repeats both.
+    rejoin = { ...withdrawn, recovery: "replace" };
+    await writeRejoin(disk, paths.root, rejoin, permitWithoutData(), undefined);
+  }
   const watermarks = await readWatermarks(
     disk,
     paths.watermarks,
