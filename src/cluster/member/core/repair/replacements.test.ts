@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { successorId } from "#alarm";
 import { fakeLogger } from "#fakes";
 import { errors } from "#errors";
 import { RUNS_ELSEWHERE } from "#peer-api";
@@ -67,6 +68,19 @@ test("Replacements: the learner is still added if the previous leader's removal 
     answer.map(({ id }) => id),
     [4n, 1n, 2n],
   );
+});
+
+test("Replacements: a leader converted from etcd lacks the alarm → it still returns the learner that was added", async () => {
+  const learner = memberOf(successorId(3n, 9n), URL, true);
+  const members = [memberOf(1n, "http://a:2380"), learner];
+  const replacements = replacementsOf({
+    state: { current: { alarmSet: { list: () => [] }, machine: { members: () => members } } },
+    barrier: { readIndex: (waiter: Waiter<void>) => waiter.done() },
+  });
+  const [added] = await replacements.replace({ id: 3n, peerUrls: [URL], isLearner: false });
+  assert.equal(added?.id, learner.id);
+  const removed = replacements.replace({ id: 4n, peerUrls: [URL], isLearner: false });
+  await assert.rejects(removed, (error) => error === errors.MemberNotFound);
 });
 
 /** Regression: a leader that had been paused reported a newer member as removed, which exited. */

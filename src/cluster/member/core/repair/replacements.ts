@@ -6,7 +6,7 @@
  * can continue it. The alarm is raised before the removal. The new member clears it once it has the
  * old member's role; if it is removed before that, the leader does (alarm-raiser.ts).
  */
-import { type AlarmSet, replacedIds } from "#alarm";
+import { type AlarmSet, isSuccessor, replacedIds } from "#alarm";
 import { errors } from "#errors";
 import type { IncarnationFilter } from "#integrity";
 import type { Logger } from "#io";
@@ -91,7 +91,7 @@ export class Replacements {
     await promised<void>((waiter) => barrier.readIndex(waiter));
     const row = this.#members().find(({ id }) => id === lost.id);
     // An operator removed the requester, so it must not be added back.
-    if (row === undefined && !this.#isMarked(lost.id)) throw errors.MemberNotFound;
+    if (row === undefined && !this.#hasBegun(lost.id)) throw errors.MemberNotFound;
     if (row !== undefined) {
       this.#check(row);
       // Refuse a voter that believes it is a learner, so that it first records its real role. Once
@@ -143,7 +143,9 @@ export class Replacements {
     return [...successors, ...this.#members().filter((member) => !isThere(member))];
   }
 
-  #isMarked(id: bigint): boolean {
+  /** A store that was converted from etcd lacks the alarm, but may list the new member. */
+  #hasBegun(id: bigint): boolean {
+    if (this.#members().some((row) => row.name === "" && isSuccessor(row.id, id))) return true;
     return replacedIds(this.#options.state.current.alarmSet.list()).includes(id);
   }
 
