@@ -20,3 +20,4 @@ export {
 } from "./rollback-detector.ts";
 export type { RollbackProtection } from "./vote-guard.ts";
 export { formatDigest, type StateChain } from "./state-chain.ts";
+export { voterListsOf } from "./voter-lists.ts";

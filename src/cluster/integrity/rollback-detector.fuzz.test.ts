@@ -85,9 +85,10 @@ class Host {
         const isLeader = role === "leader";
         // Writes are durable at once in this model.
         const isLeaderOnDisk = isLeader;
-        return { ...at, term, votedTerm, committed, applied, isLeader, isLeaderOnDisk };
+        const roles = { hasLeader: this.node.raft.lead !== 0n, isLeader, isLeaderOnDisk };
+        return { ...at, term, votedTerm, committed, applied, ...roles };
       },
-      voters: () => this.#world.ids,
+      voterLists: () => [{ index: 0, voters: ids }],
       others: () =>
         ids.filter((other) => other !== id).map((other) => ({ id: other, isVoter: true })),
       send: (message) => {

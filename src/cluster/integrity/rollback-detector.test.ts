@@ -31,7 +31,7 @@ function pair(
       waitMs: () => 300,
       view: () => views.get(id) as RollbackDetectorView,
       others: () => membership.filter((other) => other.id !== id),
-      voters: () => membership.flatMap((row) => (row.isVoter ? row.id : [])),
+      voterLists: () => [],
       isRemoved,
       mayBeForeign: () => false,
       listedVoters,

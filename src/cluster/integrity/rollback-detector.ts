@@ -42,6 +42,7 @@ export interface RollbackDetectorView {
   readonly lastIndex: number;
   readonly committed: number;
   readonly applied: number;
+  readonly hasLeader: boolean;
   readonly isLeader: boolean;
   /**
    * Whether this member is leader and its vote for itself is durable. A member can win an election
@@ -433,7 +434,12 @@ export class RollbackDetector {
     // Include peers that have contacted us, since a joining member has no member list yet.
     const ids = new Set([...this.#holdfastPeers, ...this.#votes.survivors]);
     if (isEager) for (const { id } of this.#options.others()) ids.add(id);
-    const isRepeated = this.#ticks % HANDSHAKE_TICKS === 0 && this.#votes.isAskingAgain;
+    // A peer's lists of voters may have changed since its response, as when it replayed its log.
+    const isRepeated =
+      this.#options.protection === "strict" &&
+      this.#ticks % HANDSHAKE_TICKS === 0 &&
+      !this.#options.view().hasLeader &&
+      !this.#votes.mayCampaign;
     for (const id of ids)
       if (isRepeated || !this.#votes.hasCompared(id)) this.#sendHandshake(HELLO, id);
   }
@@ -450,6 +456,7 @@ export class RollbackDetector {
 
   #sendHandshake(type: number, to: bigint): void {
     const { id, send } = this.#options;
-    send({ ...emptyRaftMessage(), ...this.#votes.describe(), type, from: id, to });
+    const own = type === HELLO_RESP ? this.#votes.describe() : {};
+    send({ ...emptyRaftMessage(), ...own, type, from: id, to });
   }
 }

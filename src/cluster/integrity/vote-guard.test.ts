@@ -5,47 +5,52 @@ import { VoteGuard } from "./vote-guard.ts";
 
 const CANDIDATE = { ...emptyRaftMessage(), type: MessageType.VOTE, term: 3, logTerm: 2, index: 20 };
 
-function guardOf(id: bigint, voters: readonly bigint[], applied: number, committed = applied) {
+/** The voters at each index. The first index is applied, and the log ends at the last. */
+type Log = Record<number, bigint[]>;
+
+function guardOf(id: bigint, log: Log) {
+  const lists = Object.entries(log).map(([index, voters]) => ({ index: Number(index), voters }));
   return new VoteGuard({
     id,
     bootEpoch: { epoch: 2, nonce: 1, base: 0 },
     protection: "strict",
     nowMs: 0,
     waitMs: () => 0,
-    view: () => ({ term: 2, lastTerm: 2, lastIndex: committed, committed, applied }),
-    voters: () => voters,
-    others: () => voters.flatMap((other) => (other === id ? [] : { id: other, isVoter: true })),
+    view: () => ({ term: 2, lastTerm: 2, lastIndex: lists.at(-1).index }),
+    voterLists: () => lists,
+    others: () => lists[0].voters.flatMap((one) => (one === id ? [] : { id: one, isVoter: true })),
   });
 }
 
-/** Whether member 1, which still lists 1, 2 and 3, votes after these responses of member 2. */
-function votesAfter(...responses: VoteGuard[]): boolean {
-  const guard = guardOf(1n, [1n, 2n, 3n], 10);
-  for (const peer of responses)
-    guard.compared({ ...emptyRaftMessage(), ...peer.describe(), from: 2n });
-  return guard.mayHelpElect(CANDIDATE);
+const TWO = [1n, 2n];
+const THREE = [1n, 2n, 3n];
+
+/** Only member 2 responds to member 1. */
+const CASES: [string, own: Log, peer: Log, votes: boolean][] = [
+  ["both list a third voter", { 10: THREE }, { 20: THREE }, false],
+  ["the peer has applied its removal", { 10: THREE }, { 20: TWO }, true],
+  ["the peer has only logged its removal", { 10: THREE }, { 10: THREE, 20: TWO }, false],
+  ["the peer has applied its replacement", { 10: THREE }, { 20: [1n, 2n, 4n] }, false],
+  ["the peer has logged its replacement", { 10: THREE }, { 15: TWO, 20: [1n, 2n, 4n] }, false],
+  ["the peer's list is older", { 10: THREE }, { 5: TWO }, false],
+  ["the peer's list lacks the member", { 10: THREE }, { 20: [2n, 4n] }, false],
+  ["the candidate lacks the peer's last entry", { 10: THREE }, { 21: TWO }, false],
+  ["both list two voters", { 10: TWO }, { 20: TWO }, true],
+  ["the peer has logged a third voter", { 10: TWO }, { 10: TWO, 20: THREE }, false],
+  ["the member has logged a third voter", { 10: TWO, 11: THREE }, { 10: TWO }, false],
+  ["the peer replays a list that has ended", { 10: TWO }, { 5: TWO, 6: THREE, 7: TWO }, true],
+];
+
+for (const [name, own, peer, votes] of CASES) {
+  test(`VoteGuard, strict: ${name} → the member ${votes ? "votes" : "waits"}`, () => {
+    const guard = guardOf(1n, own);
+    guard.compared({ ...emptyRaftMessage(), ...guardOf(2n, peer).describe(), from: 2n });
+    assert.equal(guard.mayHelpElect(CANDIDATE), votes);
+  });
 }
 
-test("VoteGuard: a peer has applied the removal of the missing voter → the member votes", () => {
-  assert.equal(votesAfter(guardOf(2n, [1n, 2n, 3n], 20)), false);
-  assert.equal(votesAfter(guardOf(2n, [1n, 2n], 20)), true);
-});
-
-test("VoteGuard: the missing voter was replaced → the member waits for the new one", () => {
-  assert.equal(votesAfter(guardOf(2n, [1n, 2n, 4n], 20)), false);
-});
-
-test("VoteGuard: a peer's list is older, or lacks the member → it does not count", () => {
-  assert.equal(votesAfter(guardOf(2n, [1n, 2n], 5)), false);
-  assert.equal(votesAfter(guardOf(2n, [2n], 20)), false);
-});
-
-test("VoteGuard: a peer replays its log → its list counts only from a later response", () => {
-  const replaying = guardOf(2n, [1n, 2n], 15, 20);
-  assert.equal(votesAfter(replaying), false);
-  assert.equal(votesAfter(replaying, guardOf(2n, [1n, 2n], 20)), true);
-});
-
-test("VoteGuard: the candidate lacks entries of the peer with the newer list → no vote", () => {
-  assert.equal(votesAfter(guardOf(2n, [1n, 2n], 21)), false);
+test("VoteGuard, strict: a peer of 0.7.0 sends no lists → the member goes by its own", () => {
+  const guard = guardOf(1n, { 10: TWO });
+  guard.compared({ ...emptyRaftMessage(), from: 2n, rejectHint: 2, logTerm: 2, index: 20 });
+  assert.equal(guard.mayHelpElect(CANDIDATE), true);
 });

@@ -2,9 +2,9 @@
  * Decides when a restarted member may vote and campaign. Its disk may have been rolled back, so it
  * first waits for the handshakes that could reveal that (docs/internals/integrity.md).
  */
-import { readUint64Le, writeUint64Le } from "#base";
 import { quorumSize } from "#quorum";
 import { type BootEpoch, type Message, MessageType } from "#wire";
+import { decodeVoterLists, encodeVoterLists, type VoterList } from "./voter-lists.ts";
 
 /**
  * At startup, a member asks its peers whether its disk was rolled back. This setting decides how
@@ -22,9 +22,7 @@ export interface Position {
 
 /** What a peer reported in its handshake response. */
 interface Compared extends Position {
-  readonly applied: number;
-  /** All voters. Empty if it does not know them yet, or runs 0.7.0 or older. */
-  readonly voters: readonly bigint[];
+  readonly lists: readonly VoterList[];
 }
 
 export interface VoteGuardOptions {
@@ -35,11 +33,11 @@ export interface VoteGuardOptions {
   readonly nowMs: number;
   /** How long after startup to wait for this peer's handshake response, in `detect` mode. */
   readonly waitMs: (id: bigint) => number;
-  readonly view: () => Position & { readonly committed: number; readonly applied: number };
+  readonly view: () => Position;
   /** All members but this one. */
   readonly others: () => readonly { readonly id: bigint; readonly isVoter: boolean }[];
-  /** All voters as of the applied index, this member included if it is one. */
-  readonly voters: () => readonly bigint[];
+  /** The voters as of the applied index, followed by those after each later change in the log. */
+  readonly voterLists: () => readonly VoterList[];
   /** The other voters, as listed by this member's peers. Used while the local log is empty. */
   readonly listedVoters?: readonly bigint[];
 }
@@ -50,10 +48,14 @@ export interface VoteGuardOptions {
  * unable to campaign.
  */
 const SURVIVOR_TICKS = 200;
-const ID_BYTES = 8;
 
 function isUpToDate(own: Position, { lastTerm, lastIndex }: Position): boolean {
   return own.lastTerm > lastTerm || (own.lastTerm === lastTerm && own.lastIndex >= lastIndex);
+}
+
+/** Whether member `id` is a voter in the list, and not the only one. */
+function isShared({ voters }: VoterList, id: bigint): boolean {
+  return voters.length > 1 && voters.includes(id);
 }
 
 export class VoteGuard {
@@ -74,29 +76,17 @@ export class VoteGuard {
     this.#ticks += 1;
   }
 
-  /** The fields of a handshake that describe this member to a peer's guard. */
+  /** The fields of a handshake response that describe this member to a peer's guard. */
   describe(): Partial<Message> {
-    const { term, lastTerm, lastIndex, applied, committed } = this.#options.view();
-    // While this member replays its log, its list of voters may be long outdated.
-    const voters = applied >= committed ? this.#options.voters() : [];
-    const context = Buffer.alloc(voters.length * ID_BYTES);
-    for (const [at, id] of voters.entries()) writeUint64Le(context, id, at * ID_BYTES);
-    return { rejectHint: term, logTerm: lastTerm, index: lastIndex, commit: applied, context };
+    const { term, lastTerm, lastIndex } = this.#options.view();
+    const context = encodeVoterLists(this.#options.voterLists());
+    return { rejectHint: term, logTerm: lastTerm, index: lastIndex, context };
   }
 
-  /** Records a peer's handshake response. A later one counts only if it lists other voters. */
-  compared({ from, rejectHint, logTerm, index, commit, context }: Message): void {
-    const length = Math.floor(context.length / ID_BYTES);
-    const voters = Array.from({ length }, (_, at) => readUint64Le(context, at * ID_BYTES));
-    const known = this.#compared.get(from)?.voters;
-    if (known !== undefined && (length === 0 || known.join() === voters.join())) return;
+  /** Records a peer's handshake response. */
+  compared({ from, rejectHint, logTerm, index, context }: Message): void {
     const position = { term: rejectHint, lastTerm: logTerm, lastIndex: index };
-    this.#compared.set(from, { ...position, applied: commit, voters });
-  }
-
-  /** Whether to repeat completed handshakes, to learn that a missing voter was removed. */
-  get isAskingAgain(): boolean {
-    return this.#options.protection === "strict" && !this.mayVote && this.missing.length > 0;
+    this.#compared.set(from, { ...position, lists: decodeVoterLists(context) });
   }
 
   hasCompared(id: bigint): boolean {
@@ -164,21 +154,32 @@ export class VoteGuard {
   /** Whether `strict` protection allows a vote for a candidate at this term and log position. */
   #mayVoteAt(candidate: Position): boolean {
     if (this.#options.protection !== "strict") return false;
-    const newer = this.#newerVoters();
-    if (newer !== undefined && this.#isCovered(candidate, newer)) return true;
-    return this.#isCovered(candidate, this.#otherVoters());
-  }
-
-  /**
-   * The other voters according to the peer that has applied the most, if that is more than this
-   * member. This member cannot learn of a removal from its log until it has helped to elect a
-   * leader. The whole list is taken, because the peer may also know of added voters.
-   */
-  #newerVoters(): readonly bigint[] | undefined {
-    const { id: self, view } = this.#options;
-    const [newest] = [...this.#compared.values()].sort((a, b) => b.applied - a.applied);
-    if (newest === undefined || newest.applied <= view().applied) return undefined;
-    return newest.voters.includes(self) ? newest.voters.filter((id) => id !== self) : undefined;
+    const { id: self, voterLists } = this.#options;
+    const own = voterLists();
+    const logs = [own, ...Array.from(this.#compared.values(), ({ lists }) => lists)];
+    const changed = logs.flatMap((lists) => lists.slice(1));
+    const isCovered = (voters: readonly bigint[]): boolean =>
+      this.#isCovered(
+        candidate,
+        voters.filter((id) => id !== self),
+      );
+    // Any change in a log may be committed, so writes may rest on the voters that it leaves.
+    const isCoveredFrom = ({ index, voters }: VoterList): boolean =>
+      isCovered(voters) &&
+      changed.every(
+        (list) => list.index <= index || !isShared(list, self) || isCovered(list.voters),
+      );
+    // This member cannot learn of a removal from its log until it has helped to elect a leader. So
+    // it may also start from the voters of the peer that has applied the most.
+    const [newest] = logs.flatMap(([applied]) => applied ?? []).sort((a, b) => b.index - a.index);
+    if (
+      newest !== undefined &&
+      newest !== own[0] &&
+      isShared(newest, self) &&
+      isCoveredFrom(newest)
+    )
+      return true;
+    return isCoveredFrom({ index: own[0]?.index ?? 0, voters: this.#otherVoters() });
   }
 
   /**

@@ -533,3 +533,46 @@ test("--rollback-protection=strict: one of three is removed while another is dow
   await cluster.put("key", "v");
   await cluster.close();
 });
+
+for (const moment of ["before", "after"]) {
+  test(`--rollback-protection=strict: the leader is rolled back to ${moment} a removal, and its peer has not applied the next promotion → no write is lost`, async () => {
+    const settings = { rollbackProtection: "strict", strictReconfig: false } as const;
+    const cluster = await SimulatedCluster.start({ seed: 1, size: 3, settings });
+    const leader = await cluster.untilLeader();
+    const [behind, removed] = cluster.followers();
+    const promoted = await cluster.join("m4", { isLearner: true });
+    await cluster.untilReady([promoted]);
+    await cluster.run(3_000);
+    // Both changes fall between two heartbeats, which would tell `behind` of the leader's progress.
+    const { raft } = behind.running.core;
+    const heard = raft.leaderMessages;
+    await cluster.until(() => raft.leaderMessages > heard, "a heartbeat");
+    await cluster.run(2);
+    let image = leader.image();
+    await cluster.settled(
+      cluster.ask(leader, (member, waiter) => member.cluster.remove(removed.id, waiter)),
+    );
+    cluster.forget(removed);
+    await cluster.until(() => behind.running.members().length === 3, "the removal");
+    if (moment === "after") image = leader.image();
+    const { lastIndex } = raft;
+    const promotion = cluster.ask(leader, (member, waiter) =>
+      member.cluster.promote(promoted.id, waiter),
+    );
+    await cluster.until(() => raft.lastIndex > lastIndex, "the promotion's entry");
+    cluster.network.cutOneWay(leader.host, behind.host);
+    cluster.network.cut(behind.host, promoted.host);
+    await cluster.settled(promotion);
+    await cluster.settled(cluster.putOn(leader, "last", "v"));
+    await cluster.run(2_000);
+    promoted.kill();
+    leader.putBack(image);
+    cluster.network.heal();
+    await cluster.settled(leader.start());
+    await cluster.run(15_000);
+    assert.equal(cluster.leader()?.host, undefined);
+    await cluster.settled(promoted.start());
+    await cluster.until(() => cluster.read(behind, "last") === "v", "the last write");
+    cluster.abandon();
+  });
+}

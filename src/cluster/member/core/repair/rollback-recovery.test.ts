@@ -54,7 +54,7 @@ async function setUp({
     logger: fakeLogger(),
     eventLog: { note: nothing },
     driver: { forgetPromises: nothing, sendHeartbeats: nothing },
-    raft: { ...raft, isLeader: false, isLeaderOnDisk: false },
+    raft: { ...raft, isLeader: false, isLeaderOnDisk: false, unappliedChanges: () => [] },
     filter: new IncarnationFilter({ own: () => undefined, unapplied: [] }),
     addTimeline: nothing,
     confStates: new ConfStates({ ...emptyConfState(), voters }),

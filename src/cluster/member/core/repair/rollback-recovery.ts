@@ -16,7 +16,12 @@ import {
   writeBootEpoch,
   writeRejoin,
 } from "#datadir";
-import { type IncarnationFilter, RollbackDetector, type RollbackDetectorView } from "#integrity";
+import {
+  type IncarnationFilter,
+  RollbackDetector,
+  type RollbackDetectorView,
+  voterListsOf,
+} from "#integrity";
 import type { Clock, Logger } from "#io";
 import { countLacking, coverage, type Lineage, type Permit, permitToDiscard } from "#lineage";
 import type { PeerMember, PeerNetwork } from "#peer-api";
@@ -79,7 +84,8 @@ export interface RollbackRecoveryOptions
   readonly clock: Clock;
   readonly logger: Logger;
   readonly driver: Pick<Driver, "forgetPromises" | "sendHeartbeats">;
-  readonly raft: Omit<RollbackDetectorView, "votedTerm"> & Pick<RaftStatus, "vote">;
+  readonly raft: Omit<RollbackDetectorView, "votedTerm"> &
+    Pick<RaftStatus, "unappliedChanges" | "vote">;
   readonly filter: Pick<IncarnationFilter, "mayBeForeign" | "mayJoin" | "of">;
   /** Attaches this member's incarnation and timeline to a handshake. */
   readonly addTimeline: (message: Message) => void;
@@ -131,8 +137,11 @@ export class RollbackRecovery {
       waitMs: (other) => this.#handshakeWaitMs(other),
       view,
       others: () => this.#others(),
-      voters: () =>
-        options.state.current.machine.members().flatMap((row) => (row.isLearner ? [] : row.id)),
+      voterLists: () => {
+        const members = options.state.current.machine.members();
+        const voters = members.flatMap((row) => (row.isLearner ? [] : row.id));
+        return voterListsOf({ index: raft.applied, voters }, raft.unappliedChanges());
+      },
       listedVoters: options.knownPeers.flatMap((row) =>
         row.isLearner || row.id === id ? [] : row.id,
       ),
@@ -214,10 +223,12 @@ export class RollbackRecovery {
   /* What the detector reads and sends */
 
   #view(): RollbackDetectorView {
-    const { term, vote, lastTerm, lastIndex, committed, applied, isLeader, isLeaderOnDisk } =
-      this.#options.raft;
+    const { raft } = this.#options;
+    const { term, vote, lastTerm, lastIndex, committed, applied } = raft;
+    const { hasLeader, isLeader, isLeaderOnDisk } = raft;
     const votedTerm = vote === NONE ? Math.max(0, term - 1) : term;
-    return { term, votedTerm, lastTerm, lastIndex, committed, applied, isLeader, isLeaderOnDisk };
+    const log = { lastTerm, lastIndex, committed, applied };
+    return { term, votedTerm, ...log, hasLeader, isLeader, isLeaderOnDisk };
   }
 
   #others(): { id: bigint; isVoter: boolean }[] {

@@ -1,5 +1,6 @@
-/** A live view of Raft's state. Only the `progress` getter allocates. */
-import type { Progress, RawNode, RaftRole } from "#raft";
+/** A live view of Raft's state. Only `progress` and `unappliedChanges` allocate. */
+import { NONE, type Progress, type RawNode, type RaftRole } from "#raft";
+import { type Entry, EntryType } from "#wire";
 
 export class RaftStatus {
   /** The Ready loop sets the next four fields. */
@@ -84,6 +85,20 @@ export class RaftStatus {
 
   get lastTerm(): number {
     return this.#node.raft.log.lastTerm();
+  }
+
+  get hasLeader(): boolean {
+    return this.leader !== NONE;
+  }
+
+  /** The configuration changes in the log that are not applied yet, whether committed or not. */
+  unappliedChanges(): Entry[] {
+    const { log } = this.#node.raft;
+    const first = Math.max(this.applied + 1, log.firstIndex());
+    const entries = log.slice(first, log.lastIndex() + 1, Infinity);
+    return typeof entries === "string"
+      ? []
+      : entries.filter(({ type }) => type !== EntryType.NORMAL);
   }
 
   /** Whether this member is the leader, and the first entry of its term is on its disk. */
