@@ -45,7 +45,9 @@ test("--join-incarnation: the other incarnation still has a leader → the membe
   const first = cluster.followers()[0] as ClusterNode;
   await restart(survivor);
   for (let start = 0; start < 2; start += 1) {
+    cluster.note("start");
     await restart(first, old);
+    assert.match(cluster.trace.last(1, / start\n|has not joined/), new RegExp(`joined.*${old}`));
     await cluster.run(3_000);
     assert.deepEqual([first.running.incarnation, first.running.leader], [undefined, 0n]);
   }

@@ -99,12 +99,20 @@ async function act(
   }
   assert(facts.kind === "readable", "a member must not go on with a lost WAL");
   if (facts.isForced) warnOfSilentPeers(logger, facts, facts.reports);
+  const { wanted, own } = facts;
+  if (wanted !== undefined && own === undefined && decision.kind !== "change-incarnation") {
+    logger.warn(
+      "this member has not joined the incarnation of --join-incarnation yet, and waits for a " +
+        "leader of that incarnation",
+      { incarnation: wanted },
+    );
+  }
   switch (decision.kind) {
     case "change-incarnation":
       await writeRejoin(disk, paths.root, decision.note, decision.permit, facts.lineage);
       logger.warn("moving this member's data aside to join another incarnation", {
-        "old-incarnation": facts.own,
-        incarnation: facts.wanted,
+        "old-incarnation": own,
+        incarnation: wanted,
         path: `${paths.root}/${entryName("quarantinedMember", decision.note.label)}`,
       });
       return { kind: "rejoin-recorded" };
@@ -112,7 +120,7 @@ async function act(
       await waitForPeers(facts, decision.reason);
       return resume(facts, undefined);
     case "resume":
-      if (facts.wanted !== undefined && facts.wanted === facts.own) {
+      if (wanted !== undefined && wanted === own) {
         logger.warn(
           "ignoring --join-incarnation: this member already belongs to that incarnation; remove " +
             "the flag. To choose between two timelines, run `holdfast disaster`",
