@@ -76,6 +76,9 @@ export function quorumFindings(
       ...{ ...outage, place, missing: needed - available.length, voters: voters.length },
       mayBeCutOff: absent.filter(({ absence }) => absence?.idle === undefined).length >= needed,
       emptied: namesOf(absent.filter(({ absence }) => absence?.idle?.state === "empty")),
+      ...(absent.length === 0 && {
+        recovering: namesOf(voters.filter(({ role }) => role === "recovering")),
+      }),
     }),
   ];
 }

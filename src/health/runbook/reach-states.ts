@@ -168,6 +168,7 @@ export const REACH_STATES = {
    * [Quorum loss](docs/operating/quorum-loss.md).
    *
    * `mayBeCutOff`: the voters that refuse connections could have a quorum behind a firewall.
+   * `recovering`: the voters that take no part in Raft. Set only if all voters respond.
    */
   "no-quorum": related(
     OUTAGE,
@@ -178,10 +179,11 @@ export const REACH_STATES = {
           voters: number;
           mayBeCutOff: boolean;
           emptied?: readonly string[];
+          recovering?: readonly string[];
         }
       >,
     ) => {
-      const { missing, voters, mayBeCutOff, hosts = [], emptied = [] } = facts;
+      const { missing, voters, mayBeCutOff, hosts = [], emptied = [], recovering = [] } = facts;
       const either = ": stopped, or behind a firewall and possibly with a quorum there";
       const problem = [
         `no quorum: ${missing} more of the ${voters} voters must be available`,
@@ -191,6 +193,13 @@ export const REACH_STATES = {
           : []),
       ].join("; ");
       const risk = "nothing can be written through the members that respond";
+      if (recovering.length > 0) {
+        return error(
+          `${problem}; all respond, but some take no part in Raft`,
+          risk,
+          `follow the findings about ${list(recovering)} with \`holdfast health --watch\``,
+        );
+      }
       if (emptied.length > 0 && hosts.length === 0) {
         const recover = `recover from a host that has data: ${recovery(facts.place)}`;
         return error(

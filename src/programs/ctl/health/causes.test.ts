@@ -147,6 +147,21 @@ test("health: a fork without a quorum → no-quorum stays as its symptom, and ad
   assert.equal(causes.length, 1);
 });
 
+test("health: all voters respond, but most are rolled back → no-quorum does not blame the network", async () => {
+  const state = "alone";
+  const lost = (name: string) => [diagnose("rolled-back", { name, evidence: "e" })];
+  const { findings } = await check(
+    members(3, "", {
+      a: { state, faults: lost("a") },
+      b: { state, faults: lost("b") },
+      c: { state },
+    }),
+  );
+  const text = findingText(findings.find((one) => one.state === "no-quorum")!);
+  assert.match(text, /findings about a, b/);
+  assert.doesNotMatch(text, /network|stopped/);
+});
+
 test("health: a member repairs itself → it is shown as progress", async () => {
   const found = await check(members(3, "", { c: { faults: [diagnose("empty", { name: "c" })] } }));
   const text = reportText(found, { hasColours: false, columns: 200 });
