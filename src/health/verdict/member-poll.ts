@@ -56,16 +56,18 @@ export function memberPollOf(answers: MemberAnswers, { clusterId, members }: Lis
     id: clusterReport === undefined ? details?.clusterId : BigInt(`0x${clusterReport.clusterId}`),
     hasFaults: (own?.faults ?? details?.faults ?? []).length > 0,
   });
+  const conflicts = own?.faults.filter((fault) => isConflictWith(fault, members));
   if (foreign !== undefined) {
     const health = healthBy(member, "unreachable", `its address is used by ${foreign}`);
-    const conflicts = own?.faults.filter((fault) => isConflictWith(fault, members));
     const absence = { kind: "foreign", text: foreign } as const;
     return { member, health, absence, conflicts, foreignReport: clusterReport };
   }
   const responder =
     status?.header.memberId ?? (clusterReport && BigInt(`0x${clusterReport.collector}`));
   const other = members.find(({ id }) => id === responder && id !== member.id);
-  if (other) return notThere(`member ${other.id.toString(16)} answers at its client URL`);
+  // Two restores of one snapshot with the same flags have the same cluster ID and member ID.
+  if (other)
+    return { ...notThere(`member ${other.id.toString(16)} answers at its client URL`), conflicts };
   const health =
     checked.verdict === "unreachable" ? withoutPage(checked, status, isTimedOut) : checked;
   const why = checked.verdict === "unreachable" ? NO_RESPONSE : "its /health fails";

@@ -428,3 +428,21 @@ test("health: a fenced host lists the members first → the table is that of the
   const { rows } = assessPoll(await pollCluster(reader, endpoints), 7);
   assert.equal(rows.map(({ name }) => name).join(), "a,b,c");
 });
+
+test("health: a restored host has the cluster's ID and another member's ID → the conflict is the cause", async () => {
+  const side = (incarnation: string, names: string[]) => {
+    return { incarnation, members: names, keys: 1, revision: 2 };
+  };
+  const sides = { ours: side("2", ["c"]), theirs: side("1", ["a", "b"]) };
+  const faults = [diagnose("incarnation-conflict", { name: "", ...sides })];
+  const fakes = members(3, "", { c: { state: "down" } });
+  const [majority, restored] = [fakes, [{ id: 1n, name: "c", faults }]].map((one) =>
+    clusterReaderOf(one),
+  );
+  const at = (url: string) => (url.startsWith("http://c:") ? restored : majority);
+  const cause = await causeOf(fakes, {
+    get: (url) => at(url).get(url),
+    status: (url) => at(url).status(url),
+  });
+  assert.match(cause, /different incarnations.*`holdfast disaster`/);
+});
