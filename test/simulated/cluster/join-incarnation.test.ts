@@ -139,6 +139,27 @@ test("two incarnations: a member of one loses its disk while the other runs → 
   cluster.abandon();
 });
 
+// An empty member cannot tell its own cluster from another incarnation, so any watermark counts.
+test("an empty member bootstraps while its peers are down, and restarts → it elects no lagging peer", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 7, size: 3 });
+  const leader = await cluster.untilLeader();
+  await cluster.run(2_000);
+  const [behind, wiped] = cluster.followers();
+  behind.crash();
+  await cluster.put("last", "v");
+  leader.crash();
+  wiped.wipe();
+  for (let start = 0; start < 3; start += 1) {
+    wiped.crash();
+    await cluster.settled(wiped.start());
+    await cluster.run(1_000);
+  }
+  await cluster.settled(behind.start());
+  await cluster.run(20_000);
+  assert.equal(cluster.leader()?.host, undefined);
+  cluster.abandon();
+});
+
 async function removeWal(node: ClusterNode) {
   const { wal } = pathsOf("/data/member.etcd");
   node.crash();
