@@ -36,7 +36,7 @@ export async function unusedConsent(
     );
   }
   const hasJoinFlag = options.joinIncarnation !== undefined;
-  const hadJoinFlag = used.some((flag) => flag.startsWith(JOIN));
+  const hadJoinFlag = used.includes(`${JOIN}=${options.joinIncarnation}`);
   return { acceptsRollback, joinIncarnation, hasJoinFlag, hadJoinFlag };
 }
 

@@ -49,7 +49,7 @@ export interface OpenMemberOptions
 export interface Opening extends OpenMemberOptions {
   readonly paths: DataDirectory;
   readonly rejoin: Rejoin | undefined;
-  /** Whether the directory records that its previous start had --join-incarnation. */
+  /** Whether the directory records that its previous start had the same --join-incarnation. */
   readonly hadJoinFlag: boolean;
   readonly eventLog: EventLog;
   readonly walOptions: WalOptions;
