@@ -215,3 +215,27 @@ test("--join-incarnation: given again after a start without it → the empty mem
   assert.equal((await cluster.untilLeader()).host, behind.host);
   await cluster.close();
 });
+
+// docs/guarantees.md states this limit: such a start is the same as the flag's first use.
+test("--join-incarnation: left over, and no running member has seen it → the empty member votes", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 930, size: 3 });
+  const leader = await cluster.untilLeader();
+  await cluster.run(1_000);
+  const [behind, flagged] = cluster.followers();
+  const flags = { joinIncarnation: leader.running.incarnation };
+  await cluster.settled(behind.stop());
+  await cluster.settled(flagged.stop());
+  await cluster.settled(flagged.start(flags));
+  await cluster.untilLeader();
+  await cluster.put("last", "v");
+  leader.crash();
+  flagged.wipe();
+  flagged.wasRolledBack = true;
+  flagged.listedUrls = cluster.nodes.flatMap((node) => node.peerUrls);
+  cluster.invariants.mayFork = true;
+  await cluster.settled(behind.start());
+  await cluster.run(3_000);
+  await cluster.settled(flagged.start(flags));
+  assert.equal((await cluster.untilLeader()).host, behind.host);
+  await cluster.close();
+});
