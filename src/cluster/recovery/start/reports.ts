@@ -1,4 +1,5 @@
 /** Helpers for reading the peer reports that a starting member uses to find its cluster. Pure. */
+import { isSuccessor } from "#alarm";
 import type { Rejoin } from "#datadir";
 import { parseLineage, type Permit, type LineagePosition } from "#lineage";
 import type { PeerMember, PeerReport } from "#peer-api";
@@ -60,10 +61,8 @@ export function joinAs(report: PeerReport, row: PeerMember): JoinMode {
   const { clusterId, members, replacing, origin } = report;
   const join = { kind: "join", clusterId, id: row.id, members, ...(origin && { origin }) } as const;
   if (hasServed(row)) return { ...join, recovery: "replace" };
-  const waiting = members.filter((member) => member.isLearner && !hasServed(member));
-  const [replaces] = replacing;
-  const isSuccessor = row.isLearner && waiting.length === 1 && replacing.length === 1;
-  return isSuccessor && replaces !== undefined ? { ...join, replaces } : join;
+  const replaces = row.isLearner ? replacing.find((id) => isSuccessor(row.id, id)) : undefined;
+  return replaces === undefined ? join : { ...join, replaces };
 }
 
 /** Builds the record that makes the next start move the data aside (under `label`) and rejoin. */
