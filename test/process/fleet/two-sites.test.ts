@@ -75,6 +75,12 @@ test("two sites: a switchover, then the loss of the voters' site and its return"
         shown,
         /h1 last heard the leader at [^]*Stop the lost[^]*voter zones will be: east\.[^]*Rebuild/,
       );
+      // A recovery that has only just started, and has no write, would give way to the original.
+      await poll(
+        "a write",
+        () => client.kv.put("recovered", "").then(Boolean, () => false),
+        60_000,
+      );
       west.forEach(sites.start);
       await sites.settledAt(east);
       const { kvs } = await client.kv.get("leased", { endpoint: west[0].clientUrl });

@@ -50,10 +50,11 @@ inBothModes(
     await scene.kill(h2, h3);
     await scene.recoverStopped(h1);
     scene.start(h1);
-    await scene.ready(h1);
+    // A recovery that has only just started, and has no write, would give way to the original.
+    await scene.put(h1, "/recovered");
     scene.start(h2, h3);
     for (const { server } of [h2, h3]) await server.says(/keeps its data/);
     assert.match(await keepDataOf(h1.directory), /h2 is at .* 1 write that h1 lacks/);
-    await scene.whole(["/common"]);
+    await scene.whole(["/common", "/recovered"]);
   },
 );
