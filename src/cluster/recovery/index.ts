@@ -78,3 +78,4 @@ export {
 export type { BootstrapMember, JoinMode, StartMode } from "./start/start-mode.ts";
 export { assertAllowed, type DataStep, dataStep } from "./step.ts";
 export { givesWayTo, successorOf } from "./succession.ts";
+export { mayLoseLeader } from "./start/join-incarnation.ts";

@@ -239,3 +239,22 @@ test("--join-incarnation: left over, and no running member has seen it → the e
   assert.equal((await cluster.untilLeader()).host, behind.host);
   await cluster.close();
 });
+
+test("--join-incarnation: the survivor still believes that it leads → the empty members vote", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 934, size: 3 });
+  const leader = await cluster.untilLeader();
+  await cluster.put("kept", "v");
+  await cluster.run(1_000);
+  const flags = { joinIncarnation: leader.running.incarnation };
+  const wiped = cluster.followers();
+  cluster.invariants.mayFork = true;
+  for (const node of wiped) {
+    node.wipe();
+    node.listedUrls = cluster.nodes.flatMap((one) => one.peerUrls);
+  }
+  await cluster.settled(Promise.all(wiped.map((node) => node.start(flags))));
+  const { currentRevision } = leader.running;
+  const hasData = ({ member }: ClusterNode) => member?.currentRevision === currentRevision;
+  await cluster.until(() => wiped.every(hasData), "the survivor's data on every member");
+  await cluster.close();
+});

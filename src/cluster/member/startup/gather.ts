@@ -31,6 +31,7 @@ import {
   incarnationToJoin,
   isElectionSettled,
   type LostWalFacts,
+  mayLoseLeader,
   type ReadableFacts,
   worksWithout,
 } from "#recovery";
@@ -256,7 +257,8 @@ async function peersInPlaceOfFile(
 
 function askPeers(recovery: Recovery, found: DiskFacts): Promise<PeerReport[]> {
   const { knownMembers, known, isForced } = found;
+  const wanted = incarnationToJoin(found);
   const isEnough = (all: readonly PeerReport[]): boolean =>
-    !isForced || isElectionSettled(all, known?.clusterId);
+    isForced ? isElectionSettled(all, known?.clusterId) : !mayLoseLeader(all, wanted);
   return queryPeersUntil(recovery, knownMembers, isEnough);
 }

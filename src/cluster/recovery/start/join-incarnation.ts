@@ -6,7 +6,15 @@ import { assert, ctlLine } from "#base";
 import { asideLabel, DataDirectoryError, formatId } from "#datadir";
 import { isMissingWrites, type Lineage, permitToDiscard } from "#lineage";
 import type { PeerReport } from "#peer-api";
-import { bestReport, joinAs, progressOf, rejoinNote, type RejoinPlan, rowAt } from "./reports.ts";
+import {
+  areQuorum,
+  bestReport,
+  joinAs,
+  progressOf,
+  rejoinNote,
+  type RejoinPlan,
+  rowAt,
+} from "./reports.ts";
 
 export interface JoinIncarnationOptions {
   readonly name: string;
@@ -75,6 +83,17 @@ export function planJoinIncarnation(
   const permit = permitToDiscard(lineage, progressOf(report).lineage, "allow", lineage);
   assert(permit !== undefined, "an operator may discard the writes that a stopped member has");
   return { note: { ...rejoinNote(mode, asideLabel(wallMs, reason)), incarnation: wanted }, permit };
+}
+
+/**
+ * Whether the incarnation `wanted` reports a leader without a quorum that responds. That leader may
+ * be about to step down, and could then not replace a member that relied on it.
+ */
+export function mayLoseLeader(reports: readonly PeerReport[], wanted: string | undefined): boolean {
+  const holders = reports.filter(
+    ({ incarnation }) => wanted !== undefined && incarnation === wanted,
+  );
+  return holders.some(({ leader }) => leader !== 0n) && !areQuorum(holders);
 }
 
 /** The name of a learner or replica with writes that no voter among `reports` has. */
