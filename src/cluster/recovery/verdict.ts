@@ -210,9 +210,10 @@ function leaveFor(
 
 function replacedText({ id }: ClusterRef): string {
   return (
-    `"holdfast disaster" has replaced this host's data with that of cluster ${id}, and no ` +
-    "leader of that cluster responds; start its hosts, or, if that recovery was undone, start " +
-    'all hosts of this cluster; or run "holdfast disaster" on the host whose data you want to keep'
+    `"holdfast disaster" has replaced this host's cluster with cluster ${id}, and no leader of ` +
+    "that cluster responds, so this host keeps its data; start that cluster's hosts, or, if the " +
+    'recovery was undone, all hosts of this cluster; or run "holdfast disaster" on the host ' +
+    "whose data you want to keep"
   );
 }
 

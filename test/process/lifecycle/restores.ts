@@ -209,7 +209,7 @@ async function returnOldDisks(site: Site, survivor: number, lost: readonly numbe
   );
   await site.until(`${site.endpoints([survivor])} holdfast health | grep -q unavailable`);
   await site.sh(...names.map((name) => `host start ${name}`));
-  for (const name of names) await site.until(`grep -q 'an operator has replaced' ${name}/log`);
+  for (const name of names) await site.until(`grep -q 'no leader of that cluster' ${name}/log`);
   await recoverByAgent(site, survivor, "quorum-loss.md: Recover the cluster");
   await takeBack(site, survivor, lost);
 }
