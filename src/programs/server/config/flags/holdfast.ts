@@ -92,8 +92,8 @@ export const HOLDFAST_FLAGS = {
     kind: "string",
     agreement: "none",
     help:
-      "Incarnation to join, as `holdfast health` shows it. If the member belongs to another " +
-      "incarnation, its data is moved aside first.",
+      "Incarnation to join, as `/version` on a member's client URL shows it. If the member " +
+      "belongs to another incarnation, its data is moved aside first.",
   },
   "leader-priority": {
     kind: "uint",
