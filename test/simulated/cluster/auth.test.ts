@@ -8,12 +8,12 @@ import type { Caller } from "#auth";
 import { Prng } from "#base";
 import type { EtcdError } from "#errors";
 import { type AuthRequest, emptyPutRequest } from "#wire";
-import { numberFromEnv } from "../../support/harness/process.ts";
+import { randomRuns } from "../../support/harness/long-suite.ts";
 import { SimulatedCluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 import { metricOf } from "./metric.ts";
 
-const SEEDS = Math.ceil(numberFromEnv("SIM_SEEDS", 20) / 5);
+const SEEDS = randomRuns(4, 200);
 const ROUNDS = 25;
 const KEYS = ["a", "b", "c"];
 

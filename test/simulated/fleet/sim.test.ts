@@ -1,4 +1,7 @@
-/** The seeds run in a process of their own, where promises cost less than under the test runner. */
+/**
+ * The seeds run in a process of their own, where promises cost less than under the test runner. The
+ * long suite adds seeds only for the kinds that have no stage in the qualification.
+ */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -21,7 +24,7 @@ async function simulate(kind: string, first: number, count: number): Promise<str
 }
 
 test("fleet simulation: keeps one cluster and a quorum with data, changes one member at a time, and converges", async () => {
-  assert.deepEqual(await simulate("faults", 1, randomRuns(20, 1_000)), [...new Set(FAULTS)].sort());
+  assert.deepEqual(await simulate("faults", 1, 20), [...new Set(FAULTS)].sort());
 });
 
 test("fleet simulation: with replicas and switchovers among the faults → the same, and no replica votes unasked", async () => {
@@ -33,12 +36,12 @@ test("fleet simulation: with replicas and switchovers among the faults → the s
 });
 
 test("fleet simulation: single hardware faults → no host asks for an operator", async () => {
-  const faults = await simulate("hardware", 1, randomRuns(3, 300));
+  const faults = await simulate("hardware", 1, 3);
   assert.ok(faults.includes("rollback"), faults.join());
 });
 
 test("fleet simulation: rollbacks, copies and recoveries fork the timeline → one command resolves it, and discards only what it showed", async () => {
-  const outcomes = await simulate("forks", 0, randomRuns(2 * MISHAPS.length, 300));
+  const outcomes = await simulate("forks", 0, 2 * MISHAPS.length);
   for (const command of ["keep", "recover", "no command"])
     assert.ok(
       outcomes.some((outcome) => outcome.endsWith(command)),
@@ -48,14 +51,14 @@ test("fleet simulation: rollbacks, copies and recoveries fork the timeline → o
 
 test("fleet simulation: an operator's mistakes, with agents, without and with both → who serves keeps serving, and one step ends the split", async () => {
   const pairs = KINDS.flatMap((kind) => MISTAKES.map((mistake) => `${kind}: ${mistake}`));
-  const outcomes = await simulate("mistakes", 0, randomRuns(pairs.length, 900));
+  const outcomes = await simulate("mistakes", 0, pairs.length);
   const seen = new Set(outcomes.map((outcome) => outcome.replace(/: \w+$/, "")));
   assert.deepEqual(seen, new Set(pairs));
 });
 
 test("fleet simulation: failures with agents, without and with both → no fence without a split, and one command ends a split", async () => {
   const pairs = KINDS.flatMap((kind) => ENDINGS.map((ending) => `${kind}: ${ending}`));
-  assert.deepEqual(await simulate("mishaps", 0, randomRuns(pairs.length, 900)), pairs.sort());
+  assert.deepEqual(await simulate("mishaps", 0, pairs.length), pairs.sort());
 });
 
 test("fleet simulation: a switchover between sites 40 ms apart → writes pause for less than a second", async (t) => {
@@ -68,7 +71,7 @@ test("fleet simulation: a cut link or a killed leader at each step of a switchov
 });
 
 test("fleet simulation: a site is lost, also during a switchover → the other recovers, and the first returns as replicas", async () => {
-  const outcomes = await simulate("disaster", 0, randomRuns(2, 300));
+  const outcomes = await simulate("disaster", 0, 2);
   assert.ok(outcomes.includes("east cut off, recovered"), outcomes.join());
 });
 

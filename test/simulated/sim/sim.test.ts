@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { randomRuns } from "../../support/harness/long-suite.ts";
 import { simulateInWorker } from "./sim-worker.ts";
 import { oneLine } from "./report.ts";
 
@@ -22,7 +23,7 @@ for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
   });
 }
 
-for (let seed = FIRST; seed < FIRST + SEEDS / 8; seed += 1) {
+for (let seed = FIRST; seed < FIRST + randomRuns(SEEDS / 8, 125); seed += 1) {
   test(`sim: replicas and faults from seed ${seed} → nothing is lost, and the replicas stay`, async () => {
     const options = { seed, simulatedMs: RUN_MS, hasReplicas: true };
     const { failure, figures } = await simulateInWorker(options);
