@@ -44,7 +44,6 @@ const LONG_RUNS = {
   CRASH_RUNS: 50,
   ROBUSTNESS_RUNS: 20,
   DIFF_RUNS: 100_000,
-  SIM_SEEDS: 1_000,
   ROLLBACK_SCHEDULES: 10_000,
   ROLLBACK_RUNS: 100,
   ROLLBACK_HISTORIES: 1_000,
@@ -260,6 +259,7 @@ const reporters = [
   ...(names.length > 0 ? reporter("./tools/test/name-reporter.mjs", namesFile) : []),
 ];
 const batches = join(".cache", `batches-${process.pid}`);
+if (suite === "long" && !narrowed) env.SHARED_RELEASE_DIR = resolve(batches, "release");
 const left = notPassed(files);
 const isSplit = (suite === "full" || suite === "long") && names.length === 0;
 const simulations = isSplit ? left.filter(isSimulation) : [];
