@@ -93,7 +93,10 @@ function epochsOf(log: Buffer): Epoch[] {
   return [...epochs, { writes, end: log.length }];
 }
 
-const copy = (from: string, to: string): unknown => execFileSync("cp", ["--sparse=auto", from, to]);
+/** Makes a new file, because `mount` would reuse a loop device that is still on the old one. */
+function copy(from: string, to: string): void {
+  execFileSync("cp", ["--sparse=auto", "--remove-destination", from, to]);
+}
 
 export class RecordingDisk {
   /** The mount point, of the recorded disk and then of each state. */
@@ -142,8 +145,8 @@ export class RecordingDisk {
   async *states(count: number, prng: Prng): AsyncGenerator<CrashState> {
     const epochs = epochsOf(readFileSync(this.#file("log")));
     await this.#unmount();
-    await this.#unmount(this.#file("fuse"));
-    await this.#recorder?.exited;
+    execFileSync("umount", ["--lazy", this.#file("fuse")]);
+    await this.#recorder?.end("SIGKILL");
     let applied = 0;
     for (let made = 1; made <= count; made += 1) {
       // The last state follows everything that was acknowledged.
@@ -169,8 +172,13 @@ export class RecordingDisk {
     execFileSync("mount", ["-o", MOUNT_OPTIONS, this.#file(image), this.path]);
   }
 
-  #unmount(path = this.path): Promise<void> {
-    return poll(`${path} is unmounted`, () => spawnSync("umount", [path]).status === 0);
+  /** Another test's mount namespace can keep the file system alive, so end its writes first. */
+  async #unmount(): Promise<void> {
+    for (const [program, ...flags] of [["mount", "-o", "remount,ro"], ["umount"]] as const)
+      await poll(
+        `${program} ${this.path}`,
+        () => spawnSync(program, [...flags, this.path]).status === 0,
+      );
   }
 
   #file(name: string): string {
