@@ -133,6 +133,11 @@ function chooseCandidate(self: HostReport, others: readonly HostReport[]): Boots
   const first = choice.host;
   if (first.id === self.id && first !== self) return wait(duplicateText([first, self]));
   if (first !== self) {
+    // A vote for such a host would be lost to the candidate that it waits for.
+    if (first.pledge !== undefined)
+      return wait(
+        `waiting for ${first.name}, which has agreed that another host creates the cluster`,
+      );
     const { id, name, ticket, peerUrls } = first;
     return {
       kind: "bootstrap-vote",
