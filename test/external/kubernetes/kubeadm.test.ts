@@ -156,6 +156,29 @@ test("kubeadm.md: a cluster that begins on Holdfast", { skip }, async (t) => {
     assert.deepEqual(await voters(first), members);
   });
 
+  await step("restore: all three nodes return to a snapshot", async () => {
+    const snapshot = join(first.directory, "snap.db");
+    await first.sh(
+      script(`in_pod etcdctl snapshot save /var/lib/etcd/snap.db
+        mv /var/lib/etcd/snap.db ${snapshot}
+        kubectl create configmap later`),
+    );
+    const listed: string[] = [];
+    for (const node of nodes) {
+      await node.install("holdfast", `exec ${join(ROOT, "bin/holdfast")} "$@"`);
+      await node.sh(`cp ${snapshot} /etc/kubernetes/\n${page("Stop the members")}`);
+      listed.push(`${await node.sh("hostname")}=https://${node.address}:2380`);
+    }
+    for (const node of nodes) await node.until("! ss -Hltn | grep -E ':(2380|6443) '");
+    const restore = page("Restore the data").replace(/^members=.*/m, `members=${listed.join()}`);
+    for (const node of nodes) await node.sh(`cd /etc/kubernetes\n${restore}`);
+    for (const node of nodes) await node.sh(`cd /etc/kubernetes\n${page("Start the members")}`);
+    const restored = await voters(first);
+    assert.equal(new Set([...restored, ...members]).size, 6);
+    assert.equal(await first.sh(script("kubectl get configmap later --ignore-not-found")), "");
+    for (const node of nodes) await node.until(page("Check it"));
+  });
+
   await step("reset: the member leaves, and its directory stays empty", async () => {
     await third.sh("kubeadm reset --force");
     assert.equal((await voters(first)).length, 2);
