@@ -41,3 +41,11 @@ test("decideHost: only a leaderless member without an agent responds → it is n
   assert.match(waitOf([]), /no member of cluster \S+ responds/);
   assert.match(waitOf([plain]), /no host that responds leads/);
 });
+
+// Seed 33 of the fleet simulator: two votes went to a host that waited for a third.
+test("bootstrap: the lowest host that responds has voted for one that does not → no vote for it", () => {
+  const empty = (name: string, more = {}) => host(name, { bootstrapExpect: 3, ...more });
+  const kindBeside = (b) => decideHost(empty("c"), [b, empty("d")], undefined).kind;
+  assert.equal(kindBeside(empty("b")), "bootstrap-vote");
+  assert.equal(kindBeside(empty("b", { pledge: "a's ticket" })), "wait");
+});
