@@ -504,7 +504,8 @@ export class SimulatedCluster {
     checkMarks(nodes);
     const hashes: string[] = [];
     for (const { host, running } of nodes) {
-      const outcome = await this.settled(running.maintenance.hashKv(revision));
+      // A hash can wait for a compaction, which some plans limit to five records a second.
+      const outcome = await this.settled(running.maintenance.hashKv(revision), 900_000);
       if (outcome instanceof EtcdError) throw outcome;
       hashes.push(`${outcome.hash} at ${outcome.hashRevision}/${outcome.compactRevision}`);
       this.note(`${host} hash ${outcome.hash}`);
