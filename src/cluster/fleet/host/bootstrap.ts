@@ -133,8 +133,9 @@ function chooseCandidate(self: HostReport, others: readonly HostReport[]): Boots
   const first = choice.host;
   if (first.id === self.id && first !== self) return wait(duplicateText([first, self]));
   if (first !== self) {
-    // A vote for such a host would be lost to the candidate that it waits for.
-    if (first.pledge !== undefined)
+    // A vote for such a host would be lost to the candidate that it waits for. If this host is that
+    // candidate, its vote ends the wait, because it invalidates this host's ticket.
+    if (first.pledge !== undefined && first.pledge !== self.ticket)
       return wait(
         `waiting for ${first.name}, which has agreed that another host creates the cluster`,
       );

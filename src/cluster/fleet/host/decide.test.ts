@@ -49,3 +49,8 @@ test("bootstrap: the lowest host that responds has voted for one that does not â
   assert.equal(kindBeside(empty("b")), "bootstrap-vote");
   assert.equal(kindBeside(empty("b", { pledge: "a's ticket" })), "wait");
 });
+
+test("bootstrap: the lowest host has voted for this one, while it could not restore â†’ this host votes for it", () => {
+  const [a, b, c] = ["a", "b", "c"].map((name) => host(name, { bootstrapExpect: 3, ticket: name }));
+  assert.equal(decideHost(b, [{ ...a, pledge: b.ticket }, c], undefined).kind, "bootstrap-vote");
+});
