@@ -466,8 +466,10 @@ export class Agent {
           !this.#memory.state.pledge || !decision.bootstrapVote,
           "second bootstrap vote before the first has ended",
         );
+        await this.#memory.save({ pledge: decision.bootstrapVote });
+        // Only now, so that the new ticket also releases hosts that voted for this one meanwhile.
         this.#ticket = this.#random();
-        return this.#memory.save({ pledge: decision.bootstrapVote });
+        return;
       case "enter":
         assert(!this.#hasData, "a host with data enters another cluster");
         logger.info("standing by", { "cluster-id": decision.cluster.id });
