@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { learnerAhead } from "./join-incarnation.ts";
+import { hasLeader, learnerAhead } from "./join-incarnation.ts";
 
 const members = [
   { id: 1n, name: "voter", isLearner: false },
@@ -14,4 +14,14 @@ test("learnerAhead: names a replica only if no running voter has its revision", 
   assert.equal(learnerAhead([replica(22)]), "replica");
   assert.equal(learnerAhead([replica(22), voter(22)]), undefined);
   assert.equal(learnerAhead([replica(21), voter(22)]), undefined);
+});
+
+test("hasLeader: a learner or follower names a leader that is gone or has stepped down → no leader", () => {
+  const rows = [1n, 2n, 3n, 4n].map((id) => ({ id, isLearner: id === 4n }));
+  const says = (id, leader) => ({ id, leader, isLeader: id === leader, members: rows });
+  assert.equal(hasLeader([says(4n, 3n), says(1n, 0n)]), false);
+  assert.equal(hasLeader([says(2n, 1n), says(1n, 0n)]), false);
+  assert.equal(hasLeader([says(2n, 0n), says(1n, 1n)]), true);
+  assert.equal(hasLeader([says(2n, 0n), says(1n, 3n)]), true);
+  assert.equal(hasLeader([says(4n, 3n)]), true);
 });

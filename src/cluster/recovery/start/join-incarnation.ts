@@ -59,7 +59,7 @@ export function planJoinIncarnation(
   const join = joinAs(report, row);
   // Replacing this member takes a quorum. If the cluster has no leader, the member keeps its ID so
   // that it can vote.
-  const isVoteNeeded = join.recovery === "replace" && report.leader === 0n;
+  const isVoteNeeded = join.recovery === "replace" && !hasLeader(holders);
   const hadFlag = holders.some(({ joinFlags }) => joinFlags?.includes(formatId(row.id)));
   if (isVoteNeeded && hadFlag && options.mayBeLeftOver) {
     return new DataDirectoryError(
@@ -93,7 +93,20 @@ export function mayLoseLeader(reports: readonly PeerReport[], wanted: string | u
   const holders = reports.filter(
     ({ incarnation }) => wanted !== undefined && incarnation === wanted,
   );
-  return holders.some(({ leader }) => leader !== 0n) && !areQuorum(holders);
+  return hasLeader(holders) && !areQuorum(holders);
+}
+
+/**
+ * Whether the members of one cluster report a leader. A leader that responds speaks for itself, and
+ * voters speak before learners, which never forget a leader that is gone.
+ */
+export function hasLeader(reports: readonly PeerReport[]): boolean {
+  const voters = reports.filter(({ id, members }) =>
+    members.some((row) => row.id === id && !row.isLearner),
+  );
+  return (voters.length > 0 ? voters : reports).some(
+    ({ leader }) => leader !== 0n && (reports.find(({ id }) => id === leader)?.isLeader ?? true),
+  );
 }
 
 /** The name of a learner or replica with writes that no voter among `reports` has. */
