@@ -73,6 +73,8 @@ export interface RollbackDetectorOptions extends VoteGuardOptions {
    * member's heartbeats.
    */
   readonly onAnswered?: () => void;
+  /** Called when this member must enter a peer's later term, so that it may campaign. */
+  readonly onMissedTerm?: (term: number) => void;
   /** Called at most once, when this member is proven to have lost Raft state. */
   readonly proven: (loss: Loss) => void;
 }
@@ -442,6 +444,8 @@ export class RollbackDetector {
       !this.#votes.mayCampaign;
     for (const id of ids)
       if (isRepeated || !this.#votes.hasCompared(id)) this.#sendHandshake(HELLO, id);
+    const term = isRepeated ? this.#votes.missedTerm : undefined;
+    if (term !== undefined) this.#options.onMissedTerm?.(term);
   }
 
   /**

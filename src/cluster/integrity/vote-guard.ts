@@ -134,6 +134,17 @@ export class VoteGuard {
     return this.#mayVoteAt({ ...view, term: view.term + 1 });
   }
 
+  /**
+   * A peer's later term, if only that keeps this member from campaigning. No Raft message may ever
+   * bring that term, because a peer whose log is behind does not campaign either.
+   */
+  get missedTerm(): number | undefined {
+    if (this.mayCampaign) return undefined;
+    const term = Math.max(0, ...Array.from(this.#compared.values(), (peer) => peer.term));
+    const view = this.#options.view();
+    return term > view.term && this.#mayVoteAt({ ...view, term: term + 1 }) ? term : undefined;
+  }
+
   /** Whether to accept a vote request or a MsgTimeoutNow. */
   mayHelpElect({ type, term, logTerm, index }: Message): boolean {
     if (type === MessageType.TIMEOUT_NOW) return this.mayCampaign;

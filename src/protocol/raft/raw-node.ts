@@ -191,6 +191,11 @@ export class RawNode {
     this.raft.forgetPromises(id);
   }
 
+  /** Becomes a follower if `term` is later than its own, as for a peer's message of that term. */
+  enterTerm(term: number): void {
+    if (term > this.raft.term) this.raft.becomeFollower(term, NONE);
+  }
+
   /** Forgets the current leader, so that this node can grant votes immediately. */
   forgetLeader(): void {
     this.#local(MessageType.FORGET_LEADER);

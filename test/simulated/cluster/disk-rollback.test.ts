@@ -576,3 +576,26 @@ for (const moment of ["before", "after"]) {
     cluster.abandon();
   });
 }
+
+test("--rollback-protection=strict: all restart, and the longest log has the lowest term → a leader is elected", async () => {
+  const settings = { rollbackProtection: "strict", preVote: false } as const;
+  const cluster = await SimulatedCluster.start({ seed: 1, size: 3, settings });
+  const leader = await cluster.untilLeader();
+  const [one, other] = cluster.followers();
+  await cluster.run(1_000);
+  for (const node of [one, other]) cluster.network.cut(leader.host, node.host);
+  cluster.network.cut(one.host, other.host);
+  const { term, lastIndex } = leader.running.core.raft;
+  const put = assert.rejects(cluster.putOn(leader, "uncommitted", "v"), { name: "ProcessGone" });
+  await cluster.run(200);
+  assert.ok(leader.running.core.raft.lastIndex > lastIndex);
+  leader.kill();
+  await put;
+  await cluster.until(() => one.running.core.raft.term > term + 1, "elections without a winner");
+  for (const node of [one, other]) node.kill();
+  cluster.network.heal();
+  await cluster.settled(Promise.all(cluster.nodes.map((node) => node.start())));
+  await cluster.untilLeader();
+  await cluster.put("key", "v");
+  await cluster.close();
+});

@@ -53,7 +53,7 @@ async function setUp({
     clock,
     logger: fakeLogger(),
     eventLog: { note: nothing },
-    driver: { forgetPromises: nothing, sendHeartbeats: nothing },
+    driver: { enterTerm: nothing, forgetPromises: nothing, sendHeartbeats: nothing },
     raft: { ...raft, isLeader: false, isLeaderOnDisk: false, unappliedChanges: () => [] },
     filter: new IncarnationFilter({ own: () => undefined, unapplied: [] }),
     addTimeline: nothing,

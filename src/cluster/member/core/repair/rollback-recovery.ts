@@ -83,7 +83,7 @@ export interface RollbackRecoveryOptions
   readonly settings: MemberSettings;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly driver: Pick<Driver, "forgetPromises" | "sendHeartbeats">;
+  readonly driver: Pick<Driver, "enterTerm" | "forgetPromises" | "sendHeartbeats">;
   readonly raft: Omit<RollbackDetectorView, "votedTerm"> &
     Pick<RaftStatus, "unappliedChanges" | "vote">;
   readonly filter: Pick<IncarnationFilter, "mayBeForeign" | "mayJoin" | "of">;
@@ -151,6 +151,7 @@ export class RollbackRecovery {
       save: () => this.#watermarks.save(),
       onNewBootEpoch: (other) => driver.forgetPromises(other),
       onAnswered: () => driver.sendHeartbeats(),
+      onMissedTerm: (term) => driver.enterTerm(term),
       proven: (loss) => this.#lossFound(loss),
     });
     this.detector = detector;

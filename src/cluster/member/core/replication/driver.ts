@@ -135,6 +135,11 @@ export class Driver {
     this.node.forgetPromises(id);
   }
 
+  /** Becomes a follower in a later term, which a peer has reported outside Raft. */
+  enterTerm(term: number): void {
+    this.#unlessStopped(() => this.node.enterTerm(term));
+  }
+
   /** Sends heartbeats now, so that a peer that has just started finds its leader without delay. */
   sendHeartbeats(): void {
     this.#unlessStopped(() => this.node.sendHeartbeats());
