@@ -54,3 +54,10 @@ test("VoteGuard, strict: a peer of 0.7.0 sends no lists → the member goes by i
   guard.compared({ ...emptyRaftMessage(), from: 2n, rejectHint: 2, logTerm: 2, index: 20 });
   assert.equal(guard.mayHelpElect(CANDIDATE), true);
 });
+
+test("VoteGuard, strict: the peer has logged a third voter → the member names it as missing", () => {
+  const guard = guardOf(1n, { 10: TWO });
+  const peer = guardOf(2n, { 10: TWO, 20: THREE });
+  guard.compared({ ...emptyRaftMessage(), ...peer.describe(), from: 2n });
+  assert.deepEqual(guard.missing, [3n]);
+});

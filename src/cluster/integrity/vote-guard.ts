@@ -98,9 +98,17 @@ export class VoteGuard {
     this.#compared.delete(id);
   }
 
-  /** Voters whose handshake is not done yet. */
+  /** Voters whose handshake is not done yet. With `strict`, also those that a log may have added. */
   get missing(): readonly bigint[] {
-    return this.#otherVoters().filter((id) => !this.#compared.has(id));
+    const { id: self, protection, voterLists } = this.#options;
+    const logs = protection === "strict" ? [voterLists(), ...this.#peersLists()] : [];
+    const added = logs.flatMap((lists) => (lists.length > 1 && lists.at(-1)?.voters) || []);
+    const voters = new Set([...this.#otherVoters(), ...added]);
+    return [...voters].filter((id) => id !== self && !this.#compared.has(id));
+  }
+
+  #peersLists(): (readonly VoterList[])[] {
+    return Array.from(this.#compared.values(), ({ lists }) => lists);
   }
 
   /**
@@ -167,7 +175,7 @@ export class VoteGuard {
     if (this.#options.protection !== "strict") return false;
     const { id: self, voterLists } = this.#options;
     const own = voterLists();
-    const logs = [own, ...Array.from(this.#compared.values(), ({ lists }) => lists)];
+    const logs = [own, ...this.#peersLists()];
     const changed = logs.flatMap((lists) => lists.slice(1));
     const isCovered = (voters: readonly bigint[]): boolean =>
       this.#isCovered(
