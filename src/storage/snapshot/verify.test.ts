@@ -67,3 +67,13 @@ test("DbHash: is CRC-32C over bucket names, keys and values in order (MA-05)", (
   assert.equal(hash.value, 0xe3069283, "the check value of CRC-32C over 123456789");
   assert.equal(hash.rowCount, 2);
 });
+
+test("snapshotStatus: a record that is not a key-value → the error names the file and the row", async () => {
+  const key = [{ ...put(2, "key", Buffer.alloc(1)), value: Buffer.alloc(4) }];
+  const file = memoryFile(await snapshotBytes(sourceOf(content({ key }))));
+  await assert.rejects(snapshotStatus(file), {
+    name: "SnapshotCorrupt",
+    path: file.path,
+    message: /is corrupt: .* at key 00000000000000025f0+; take another snapshot/,
+  });
+});

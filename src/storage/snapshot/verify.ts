@@ -1,4 +1,5 @@
 /** Verifies a snapshot file's checksum and summarizes its content (UT-02). */
+import { unlessMalformed } from "#base";
 import type { ReadableFile } from "#io";
 import { keyValueKey } from "#wire";
 import { BboltFile } from "./bbolt-reader.ts";
@@ -111,7 +112,7 @@ export async function snapshotStatus(
     for await (const rows of db.rows(name)) {
       for (const { key, value } of rows) {
         hash.row(key, value);
-        if (name === "key") countKey(liveKeys, key, value);
+        if (name === "key") countKey(liveKeys, key, value, file.path);
         if (name === "meta" && key.latin1Slice() === "storageVersion") version = value.toString();
       }
       rowCount += rows.length;
@@ -133,8 +134,15 @@ export async function snapshotStatus(
 /** Length of a revision in bucket `key`. A tombstone has one more byte. */
 const REVISION_BYTES = 17;
 
-function countKey(live: Set<string>, revision: Buffer, value: Buffer): void {
-  const key = keyValueKey(value);
+function countKey(live: Set<string>, revision: Buffer, value: Buffer, path: string): void {
+  const key = unlessMalformed(() => keyValueKey(value));
+  if (key === undefined) {
+    const found = `an invalid key-value record in bucket key, at key ${revision.toString("hex")}`;
+    throw new SnapshotCorrupt(
+      { path, offset: 0, found, wanted: "a key-value record" },
+      `snapshot file ${path} is corrupt: it has ${found}; take another snapshot, or use another copy`,
+    );
+  }
   if (revision.length > REVISION_BYTES) live.delete(key);
   else live.add(key);
 }
