@@ -15,7 +15,9 @@ const HERE = import.meta.dirname;
 const FUZZER = join(ROOT, "tools", "fuzzer");
 const WORK = join(ROOT, ".cache", "fuzz");
 /** One input may take this many seconds, and the process this much memory. */
-const LIMITS = ["--timeout=5000", "--", "-rss_limit_mb=2048", "-max_len=40000"];
+const LIMITS = ["--timeout=5000", "--", "-rss_limit_mb=2048"];
+/** The fuzzer cuts longer inputs, so a target with a longer seed gets that length instead. */
+const INPUT_BYTES = 40_000;
 
 const flags = flagsOf(
   {
@@ -67,14 +69,14 @@ async function fuzz(name: string, [program, ...words]: string[]): Promise<boolea
   const target = await loadTarget(name);
   const corpus = join(WORK, name);
   mkdirSync(corpus, { recursive: true });
-  for (const [at, seed] of (await target.seeds()).entries()) {
-    writeFileSync(join(corpus, `seed-${at}`), seed);
-  }
+  const seeds = await target.seeds();
+  for (const [at, seed] of seeds.entries()) writeFileSync(join(corpus, `seed-${at}`), seed);
   words.push("--no-warnings", "--import", join(HERE, "strip-types.mjs"));
   words.push(join(FUZZER, "node_modules/@jazzer.js/core/dist/cli.js"), join(HERE, "entry.mjs"));
   words.push(flags.input ?? corpus, "--disable_bug_detectors=.*");
   if (target.fuzz.constructor === Function) words.push("--sync");
   words.push(...target.SOURCES.map((prefix) => `--includes=${prefix}`), ...LIMITS);
+  words.push(`-max_len=${Math.max(INPUT_BYTES, ...seeds.map(({ length }) => length))}`);
   words.push(`-max_total_time=${seconds}`, `-artifact_prefix=${corpus}-`);
   const log = `${corpus}.log`;
   const env = { ...process.env, FUZZ_TARGET: name, FUZZ_CORPUS: corpus };
