@@ -107,8 +107,9 @@ export function removeWhileInUse(directory: string): void {
 export function cleanEnv(extra: Readonly<Record<string, string>> = {}): NodeJS.ProcessEnv {
   const env: NodeJS.ProcessEnv = {};
   for (const [name, value] of Object.entries(process.env)) {
-    // Servers must not inherit the variables of Node's test runner either.
-    if (!/^(ETCD|ETCDCTL)_|^NODE_TEST_CONTEXT$|^NODE_OPTIONS$/.test(name)) env[name] = value;
+    // Nor what Node's test runner sets, which in a terminal includes FORCE_COLOR.
+    if (!/^(ETCD|ETCDCTL)_|^(NODE_TEST_CONTEXT|NODE_OPTIONS|FORCE_COLOR)$/.test(name))
+      env[name] = value;
   }
   return { ...env, ...extra };
 }
