@@ -28,6 +28,7 @@ import { RecordingDisk } from "../../support/harness/recording-disk.ts";
 const skip = SKIP_UNLESS_LONG || RecordingDisk.missing();
 const SEED = numberFromEnv("SEED", 1);
 const STATES = numberFromEnv("DISK_STATES", randomRuns(8, 25));
+assert.ok(STATES > 0, "DISK_STATES must be positive");
 /** The store commits often, and the WAL is purged as early as possible. */
 const EAGER = [
   "--snapshot-count=10",

@@ -30,6 +30,20 @@ export const STORE: readonly Mutant[] = [
     },
   },
   {
+    name: "acknowledged-before-the-disk-flushed",
+    story:
+      "A member acknowledges writes that are only in a cache, and a power loss takes them. Its test needs root.",
+    patches: [
+      { file: "src/foundation/host/files/disk.ts", search: " | fs.constants.O_DSYNC", replace: "" },
+    ],
+    trial: {
+      kind: "test",
+      file: "test/process/robustness/torn-disk.test.ts",
+      name: "the first start",
+      isLong: true,
+    },
+  },
+  {
     name: "13766-index-before-its-effects",
     story:
       "etcd 3.5.0 to 3.5.2: a commit wrote the newest applied index, with the effects of an older one. After a crash the entries between were never applied on that member.",

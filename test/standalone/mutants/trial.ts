@@ -84,8 +84,8 @@ function exploredTimelines(name: string): Found {
 }
 
 function tested({ file, name, isLong }: Extract<Trial, { kind: "test" }>): Found {
-  // Remove NODE_TEST_CONTEXT, so that the child test runner does not report to ours.
-  const { NODE_TEST_CONTEXT: _, ...env } = process.env;
+  // The child test runner must not report to ours, or start a build that lacks the mutation.
+  const { NODE_TEST_CONTEXT: _, HOLDFAST_UNDER_TEST: _build, ...env } = process.env;
   if (isLong) env["LONG_SUITE"] = "1";
   const only = name === undefined ? [] : [`--test-name-pattern=${name}`];
   const result = spawnSync(process.execPath, ["--test", ...only, file], { encoding: "utf8", env });
