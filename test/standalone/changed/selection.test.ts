@@ -24,3 +24,9 @@ test("test:changed: no change → only the simulators, each once", () => {
   assert.ok(lines.every((line) => line.includes("test/simulated/")));
   assert.deepEqual(lines, [...new Set(lines)]);
 });
+
+test("test:changed: a shared file, an example or a test's helper → selects a test that uses it", () => {
+  const paths = ["package-lock.json", "bin/holdfast", "src/main.ts", "examples/lock.ts"];
+  paths.push("test/support/harness/process.ts", "test/process/fleet/helper.ts", "README.md");
+  for (const path of paths) assert.ok(linesFor(path).length > linesFor().length, path);
+});

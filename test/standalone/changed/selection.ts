@@ -47,8 +47,15 @@ const PROCESS_TESTS: Readonly<Record<string, RegExp>> = {
   "src/storage": /backend\.contract|robustness\/crash|release\/stored-data/,
   "deploy/": /process\/deploy|kubernetes\/chart/,
   "docs/": /process\/(docs|limits-page)/,
+  "examples/": /client\/examples/,
+  "proto/": /codecs\.contract|compat\/gateway/,
+  "README.md": /process\/docs/,
   "tools/build": /process\/package/,
 };
+
+/** For what nearly every test of processes depends on. */
+const SHARED = /^(bin\/|package|src\/[^/]+$|test\/support\/)/;
+const SHARED_TESTS = /e2e\/(lifecycle|cluster)\./;
 
 const moduleOf = (path: string): string => `${path.split("/").slice(0, 3).join("/")}/`;
 const testJob = (file: string): Job => ({ words: ["--test", file] });
@@ -86,10 +93,13 @@ function trialJobs(isChanged: (file: string) => boolean, seed: number): Job[] {
 
 export function jobsFor(changed: readonly string[], seed: number): Job[] {
   const files = allTests().filter((path: string) => tierOf(path) === "full") as string[];
-  const modules = changed.filter((path) => path.startsWith("src/")).map(moduleOf);
+  const isUsedNearby = (path: string): boolean =>
+    path.startsWith("src/") || (path.startsWith("test/") && !path.endsWith(".test.ts"));
+  const modules = changed.filter(isUsedNearby).map(moduleOf);
   const patterns = changed.flatMap(
     (path) => Object.entries(PROCESS_TESTS).find(([start]) => path.startsWith(start))?.[1] ?? [],
   );
+  if (changed.some((path) => SHARED.test(path))) patterns.push(SHARED_TESTS);
   const testsWhere = (isChosen: (file: string) => boolean) => files.filter(isChosen).map(testJob);
   const jobs = [
     ...testsWhere((file) => changed.includes(file)),
