@@ -48,7 +48,7 @@ async function write(): Promise<void> {
     }
     backend.setApplied({ index: batch + 1, term: 1 });
     await backend.commit();
-    console.log(batch + 1);
+    console.log(`${batch + 1}`);
   }
 }
 
