@@ -48,7 +48,8 @@ for (const kind of ["hungDisk", "cutLeaderLink"] as const) {
 }
 
 test("sim: a member is repaired → its calls are forwarded", async () => {
-  const { observations } = (await run(fault("wrongValue"))).figures;
+  // This fault does nothing before the first election has ended.
+  const { observations } = (await run(fault("wrongValue", 2_000))).figures;
   assert.equal(observations.storesReplaced, 1);
   assert.ok(observations.forwardedCalls > 0);
 });
