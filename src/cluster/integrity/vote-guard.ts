@@ -98,7 +98,7 @@ export class VoteGuard {
     this.#compared.delete(id);
   }
 
-  /** Voters whose handshake is not done yet. With `strict`, also those that a log may have added. */
+  /** Voters whose handshake is not done yet. With `strict`, also those that a log adds. */
   get missing(): readonly bigint[] {
     const { id: self, protection, voterLists } = this.#options;
     const logs = protection === "strict" ? [voterLists(), ...this.#peersLists()] : [];

@@ -140,7 +140,7 @@ function countKey(live: Set<string>, revision: Buffer, value: Buffer, path: stri
     const found = `an invalid key-value record in bucket key, at key ${revision.toString("hex")}`;
     throw new SnapshotCorrupt(
       { path, offset: 0, found, wanted: "a key-value record" },
-      `snapshot file ${path} is corrupt: it has ${found}; take another snapshot, or use another copy`,
+      `snapshot file ${path} is corrupt: it has ${found}; take another snapshot, or use a backup`,
     );
   }
   if (revision.length > REVISION_BYTES) live.delete(key);

@@ -14,7 +14,8 @@ test("RUNTIME_FLAGS: V8 accepts every flag", () => {
 test("enableWorkerHeapLimits: a worker's resourceLimits override --max-semi-space-size", () => {
   const path = JSON.stringify(`${import.meta.dirname}/runtime-flags.ts`);
   const code = `require(${path}).enableWorkerHeapLimits();
-    new worker_threads.Worker("console.log('' + require('v8').getHeapStatistics().heap_size_limit)", {
+    const print = "console.log(String(require('v8').getHeapStatistics().heap_size_limit))";
+    new worker_threads.Worker(print, {
       eval: true, resourceLimits: { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 } });`;
   const limitWith = (...flags: string[]): number =>
     Number(spawnSync(process.execPath, [...flags, "-e", code]).stdout);
