@@ -9,6 +9,7 @@ import { duplicateText } from "../duplicate-ids.ts";
 import { mayVoteIn } from "../record.ts";
 import { missingLinks } from "./links.ts";
 import { outdatedReleaseRefusal, zonesText } from "./replicas.ts";
+import { runsToRestart } from "./restart.ts";
 import { missingStandbys } from "./standbys.ts";
 import { type PlanStep, step } from "./step.ts";
 import { type FleetView, hostsWithId, isHealthy, replicasOf, votersOf } from "./view.ts";
@@ -164,10 +165,10 @@ function drain(wanted: string, undo: boolean, view: FleetView): PlanStep {
   return step(`drain ${host.name}`, undefined, { drained: [...others, host.id] });
 }
 
-function restart({ record, hosts }: FleetView): PlanStep {
+function restart(view: FleetView): PlanStep {
   // If a restart is already in progress, succeed without a change, so a client can retry safely.
-  if (record.restart?.state === "running") return step("restart all hosts");
-  const pending = hosts.map(({ id, name, boot }) => ({ host: id, name, boot }));
+  if (view.record.restart?.state === "running") return step("restart all hosts");
+  const pending = runsToRestart(view);
   return step("restart all hosts", undefined, { restart: { state: "running", pending } });
 }
 

@@ -23,6 +23,7 @@ import { statusOf, reasonNotToStop } from "../status.ts";
 import { planCommand } from "./commands.ts";
 import { assertSafe, assertSafeRestart } from "./invariants.ts";
 import { plan } from "./plan.ts";
+import type { PlanStep } from "./step.ts";
 import type { FleetView } from "./view.ts";
 
 test("plan: the hosts are at different steps of a TLS transition → a dead voter keeps its seat", () => {
@@ -131,6 +132,29 @@ test("plan: a fleet restart takes standbys, then followers, then the leader, and
   assert.equal(
     plan(view("a b::behind c", waiting, 60_000), 0).text,
     "stop the restart: b restarted, but was not healthy within 60s",
+  );
+});
+
+test("plan: a host is silent when a restart begins or reaches it → it restarts later, or is named", () => {
+  const standbys = [{ host: "d", name: "d", peerUrls: urlsOf("d") }];
+  const begun = (hosts: string) =>
+    planCommand({ kind: "restart", cancel: false }, view(hosts, { standbys })).changes!;
+  const restarted = (changes: Partial<FleetRecord>, ...views: string[]): string[] =>
+    views.map((hosts) => {
+      const decision = plan(view(hosts, { standbys, ...changes }), 0) as PlanStep;
+      const { pending, state } = decision.changes!.restart!;
+      changes = { restart: { state, pending: pending.filter(({ name }) => name !== "a") } };
+      return decision.text;
+    });
+  const [all, withoutD] = ["a b c d::standby", "a b c"];
+  assert.deepEqual(restarted(begun("a b c::down"), all, all, all, all), [
+    ...["restart d", "restart b", "restart c"],
+    "all hosts have restarted",
+  ]);
+  assert.deepEqual(restarted(begun(all), withoutD, all), ["restart b", "restart d"]);
+  assert.equal(
+    restarted(begun(withoutD), withoutD, withoutD, withoutD).at(-1),
+    "all hosts have restarted, except d, which did not respond",
   );
 });
 

@@ -7,6 +7,7 @@ import { namesOf } from "#recovery";
 import { type HostRun, isRunOn, type Restart } from "../record.ts";
 import type { HostReport } from "../report.ts";
 import { linkedTo, missingLinks } from "./links.ts";
+import { missingStandbys } from "./standbys.ts";
 import { blocked, type FleetPlan, seconds, step } from "./step.ts";
 import {
   type FleetView,
@@ -17,6 +18,27 @@ import {
   successorAmong,
   votersOf,
 } from "./view.ts";
+
+/** Stands for the boot ID of a host that did not respond when the restart began. */
+const UNKNOWN_BOOT = "";
+
+/** Includes the hosts that do not respond, because they may be only slow or briefly cut off. */
+export function runsToRestart(view: FleetView): HostRun[] {
+  const placed = view.members.flatMap(({ hostId: host, name }) => (host ? { host, name } : []));
+  const silent = [...placed, ...missingStandbys(view)].filter(({ host }) => !hostOf(host, view));
+  return [
+    ...view.hosts.map(({ id, name, boot }) => ({ host: id, name, boot })),
+    ...silent.map(({ host, name }) => ({ host, name, boot: UNKNOWN_BOOT })),
+  ];
+}
+
+function bootOf({ host, boot }: HostRun, view: FleetView): string {
+  return boot === UNKNOWN_BOOT ? (hostOf(host, view)?.boot ?? boot) : boot;
+}
+
+function hostOf(id: string, { hosts }: FleetView): HostReport | undefined {
+  return hosts.find((host) => host.id === id);
+}
 
 /**
  * Waits for the host that is restarting, and blocks all other steps meanwhile. Returns undefined if
@@ -77,13 +99,17 @@ export function nextRestart(view: FleetView): FleetPlan | undefined {
       isLeader: member?.isLeader === true,
     });
   };
-  // Skip hosts that are down or have restarted since the command. They get the installed version
-  // without another restart.
-  const [current, ...pending] = restart.pending
+  // Skip hosts that have restarted since the command: they run the installed version. A silent
+  // standby or replica is not awaited, but gets its turn if it responds before the end.
+  const silent = restart.pending.filter(({ host }) => !hostOf(host, view));
+  const [current, ...due] = restart.pending
+    .map((run) => ({ ...run, boot: bootOf(run, view) }))
     .filter((run) => reportOf(run) !== undefined)
     .sort((a, b) => rank(a) - rank(b));
   if (current === undefined) {
-    return step("all hosts have restarted", undefined, { restart: { state: "done", pending: [] } });
+    const except = silent.length === 0 ? "" : `, except ${namesOf(silent)}, which did not respond`;
+    const done: Restart = { state: "done", pending: [] };
+    return step(`all hosts have restarted${except}`, undefined, { restart: done });
   }
   if (reportOf(current)?.cannotRestart === true) {
     const cause = "its secret, token key or TLS files are unusable, as `holdfast health` explains";
@@ -104,5 +130,6 @@ export function nextRestart(view: FleetView): FleetPlan | undefined {
   }
   const hasClone = view.hosts.some(({ id, boot }) => id === current.host && boot !== current.boot);
   const run = hasClone ? { ...current, peerUrl: reportOf(current)?.peerUrls[0] } : current;
+  const pending = [...due, ...silent];
   return step(`restart ${run.name}`, undefined, { restart: { ...restart, pending, current: run } });
 }
