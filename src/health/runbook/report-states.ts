@@ -2,7 +2,7 @@
  * Findings from collecting the hosts' health reports: reports that are missing or hidden, URLs that
  * are wrong or unreachable, and standbys that could not run a member.
  */
-import { ctlLine } from "#base";
+import { ctlLine, isTlsUrl } from "#base";
 import { flagsAt } from "./place.ts";
 import { related, VOTER_EFFECTS } from "./relations.ts";
 import { type Facts, list, unlessReadOnly, warning, withCommands } from "./row.ts";
@@ -43,7 +43,11 @@ export const REPORT_STATES = {
     warning(
       `it runs, but its endpoint ${url} cannot be reached from here${cause ? ` (${cause})` : ""}`,
       "clients on this network cannot use it",
-      "check the firewall, and its --listen-client-urls and --advertise-client-urls",
+      // A TLS port refuses a client's certificate by closing the connection.
+      isTlsUrl(url) && cause?.endsWith("EOF")
+        ? "it may have refused your certificate as revoked or not valid by its clock: see the " +
+            "reason of 'rejected connection' in its log; if there is none, check any proxy"
+        : "check the firewall, and its --listen-client-urls and --advertise-client-urls",
     ),
   /**
    * An endpoint belongs to a member that was removed from the cluster while it was disconnected.

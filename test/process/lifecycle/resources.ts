@@ -5,6 +5,7 @@
  */
 import { basename, dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { findingText } from "#runbook";
 import { STATE_NAMES } from "../../../src/health/runbook/states.ts";
 import { FLAG_BY_NAME } from "../../../src/programs/server/config/flag-table.ts";
 import { OF_THE_MACHINE } from "../../support/harness/diagnosis.ts";
@@ -33,6 +34,7 @@ interface Failure {
   readonly end: Action;
   readonly expected: Expectation;
   readonly also?: readonly string[];
+  readonly isWrong?: Mishap["isWrong"];
   /** A host that exits or waits because of it must name one of these in its log. */
   readonly named?: readonly string[];
   /** A start may exit or wait because of it. */
@@ -240,7 +242,8 @@ async function clockFailure(site: Site, { fault, host }: Cell): Promise<Failure>
       : { excuse: "It has nothing to compare with.", codes: [NO_ENDPOINT, ...EXPIRED] },
     // Certificates and tokens have a period of validity.
     mayIsolate: true,
-    also: [...EXPIRED, "backup-failing"],
+    also: [...EXPIRED, "endpoint-unreachable", "backup-failing"],
+    isWrong: (finding) => /\(EOF\).*firewall/.test(findingText(finding)),
     // Longer than a backup period.
     seconds: 40,
   };
@@ -363,6 +366,7 @@ async function fail(site: Site, cell: Cell, failure: Failure): Promise<Mishap> {
   return {
     ...expected,
     also: failure.also,
+    isWrong: failure.isWrong,
     about: `h${host}`,
     seconds,
     serving,

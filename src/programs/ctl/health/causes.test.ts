@@ -211,6 +211,14 @@ test("health: only its peers reach a member → the error of its endpoint is nam
   assert.match(await causeOf(fakes), /^c: it runs, but .* from here \(.*no route to host\)/);
 });
 
+test("health: a member closes TLS connections → the certificate is suspected, not the firewall", () => {
+  const adviceAt = (url: string, cause: string) =>
+    findingText(diagnose("endpoint-unreachable", { name: "c", url, cause }));
+  assert.match(adviceAt("https://c:2379", "EOF"), /refused your certificate/);
+  assert.match(adviceAt("http://c:2379", "EOF"), /firewall/);
+  assert.match(adviceAt("https://c:2379", "connect: connection refused"), /firewall/);
+});
+
 test("health: a leader of 0.5.0 restarts a host → progress, but only for that host", async () => {
   const awaiting = (host: string) => {
     const text = `waiting for ${host} to restart and catch up`;
