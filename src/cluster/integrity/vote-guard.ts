@@ -143,11 +143,10 @@ export class VoteGuard {
   }
 
   /**
-   * A peer's later term, if only that keeps this member from campaigning. No Raft message may ever
+   * A peer's later term, if this member could campaign after entering it. No Raft message may ever
    * bring that term, because a peer whose log is behind does not campaign either.
    */
   get missedTerm(): number | undefined {
-    if (this.mayCampaign) return undefined;
     const term = Math.max(0, ...Array.from(this.#compared.values(), (peer) => peer.term));
     const view = this.#options.view();
     return term > view.term && this.#mayVoteAt({ ...view, term: term + 1 }) ? term : undefined;
