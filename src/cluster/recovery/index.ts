@@ -64,6 +64,7 @@ export {
 } from "./start/decision.ts";
 export { decideEmptyStart, type EmptyStart, type EmptyStartFacts } from "./start/empty-start.ts";
 export { isElectionSettled } from "./start/force-check.ts";
+export { mayLoseLeader } from "./start/join-incarnation.ts";
 export { clusterToRejoin, isOtherOrigin, isRelated } from "./start/rejoin-choice.ts";
 export {
   areQuorum,
@@ -78,4 +79,3 @@ export {
 export type { BootstrapMember, JoinMode, StartMode } from "./start/start-mode.ts";
 export { assertAllowed, type DataStep, dataStep } from "./step.ts";
 export { givesWayTo, successorOf } from "./succession.ts";
-export { mayLoseLeader } from "./start/join-incarnation.ts";
