@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hasLeader, learnerAhead } from "./join-incarnation.ts";
+import { hasLeader, learnerAhead, mayLoseLeader } from "./join-incarnation.ts";
 
 const members = [
   { id: 1n, name: "voter", isLearner: false },
@@ -24,4 +24,12 @@ test("hasLeader: a learner or follower names a leader that is gone or has steppe
   assert.equal(hasLeader([says(2n, 0n), says(1n, 1n)]), true);
   assert.equal(hasLeader([says(2n, 0n), says(1n, 3n)]), true);
   assert.equal(hasLeader([says(4n, 3n)]), true);
+});
+
+test("mayLoseLeader: a learner names a leader, and a restarted voter none → the start waits", () => {
+  const rows = [1n, 2n, 3n, 4n].map((id) => ({ id, isLearner: id === 4n }));
+  const says = (id, leader) => ({ id, leader, incarnation: "w", members: rows });
+  assert.equal(mayLoseLeader([says(4n, 1n), says(2n, 0n)], "w"), true);
+  assert.equal(mayLoseLeader([says(4n, 0n), says(2n, 0n)], "w"), false);
+  assert.equal(mayLoseLeader([says(1n, 1n), says(2n, 1n)], "w"), false);
 });

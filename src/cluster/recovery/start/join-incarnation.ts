@@ -86,14 +86,14 @@ export function planJoinIncarnation(
 }
 
 /**
- * Whether the incarnation `wanted` reports a leader without a quorum that responds. That leader may
- * be about to step down, and could then not replace a member that relied on it.
+ * Whether a member of the incarnation `wanted` names a leader, but no quorum responds. That leader
+ * may be about to step down, or may only have missed this poll, so it is too early to decide.
  */
 export function mayLoseLeader(reports: readonly PeerReport[], wanted: string | undefined): boolean {
   const holders = reports.filter(
     ({ incarnation }) => wanted !== undefined && incarnation === wanted,
   );
-  return hasLeader(holders) && !areQuorum(holders);
+  return holders.some(({ leader }) => leader !== 0n) && !areQuorum(holders);
 }
 
 /**
