@@ -27,6 +27,10 @@ test("fleet findings: a restart has stopped → reported until the remaining hos
   const broken = [{ boot: "old", cannotRestart: true }];
   assert.match(fleetFindings({ plan: CONVERGED, restart }, broken, [])[0].action, /^start, repair/);
   assert.deepEqual(fleetFindings({ plan: CONVERGED, restart }, [{ boot: "new" }], []), []);
+  const withSilent = { ...restart, pending: [...pending, { host: "h3", name: "m3", boot: "" }] };
+  const at = (boot) => fleetFindings({ plan: CONVERGED, restart: withSilent }, [{ boot }], []);
+  assert.match(at("old")[0].problem, /before m2, m3:/);
+  assert.deepEqual(at("new"), []);
 });
 
 test("fork findings: a removed host has a report from before its last writes → no fork", () => {

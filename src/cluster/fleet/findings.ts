@@ -1,5 +1,6 @@
 /** What `holdfast health` says about the fleet, as its leader sees it. Pure. */
 import { diagnose, type Finding } from "#runbook";
+import { UNKNOWN_BOOT } from "./record.ts";
 import type { HostReport } from "./report.ts";
 import type { FleetStatus } from "./status.ts";
 
@@ -24,8 +25,10 @@ export function fleetFindings(
     found.push(diagnose("fleet-blocked", { name, rule, text }));
   }
   if (restart?.state !== "stopped") return found;
-  const left = restart.pending.filter(({ boot }) => hosts.some((host) => host.boot === boot));
-  if (left.length === 0) return found;
+  const stale = restart.pending.filter(({ boot }) => hosts.some((host) => host.boot === boot));
+  if (stale.length === 0) return found;
+  // Nothing shows whether these have restarted since, so they alone do not keep the finding.
+  const left = [...stale, ...restart.pending.filter(({ boot }) => boot === UNKNOWN_BOOT)];
   const facts = { name, reason: restart.reason ?? "", hosts: left.map((run) => run.name) };
   const isReady =
     rows.every(({ health }) => health !== "down") && !hosts.some((host) => host.cannotRestart);

@@ -43,9 +43,12 @@ const HOST_RUN = object({
   host: string,
   name: string,
   boot: string,
-  /** Distinguishes this host from another host with the same ID. Set only in that case. */
+  /** Distinguishes this host from another host with the same ID. */
   peerUrl: string.optional(),
 });
+
+/** The `boot` of a host that did not respond when a restart began. */
+export const UNKNOWN_BOOT = "";
 
 export type Restart = Infer<typeof RESTART>;
 const RESTART = object({

@@ -151,6 +151,12 @@ test("plan: a host is silent when a restart begins or reaches it → it restarts
     ...["restart d", "restart b", "restart c"],
     "all hosts have restarted",
   ]);
+  const cloned = "a b c e::standby,clone";
+  assert.deepEqual(restarted(begun("a b::down c e::standby,clone"), cloned, cloned, cloned), [
+    "restart e",
+    "restart c",
+    "restart b",
+  ]);
   assert.deepEqual(restarted(begun(all), withoutD, all), ["restart b", "restart d"]);
   assert.equal(
     restarted(begun(withoutD), withoutD, withoutD, withoutD).at(-1),

@@ -4,7 +4,7 @@
  */
 import { quorumSize, restartRank } from "#quorum";
 import { namesOf } from "#recovery";
-import { type HostRun, isRunOn, type Restart } from "../record.ts";
+import { type HostRun, isRunOn, type Restart, UNKNOWN_BOOT } from "../record.ts";
 import type { HostReport } from "../report.ts";
 import { linkedTo, missingLinks } from "./links.ts";
 import { missingStandbys } from "./standbys.ts";
@@ -19,25 +19,23 @@ import {
   votersOf,
 } from "./view.ts";
 
-/** Stands for the boot ID of a host that did not respond when the restart began. */
-const UNKNOWN_BOOT = "";
-
 /** Includes the hosts that do not respond, because they may be only slow or briefly cut off. */
 export function runsToRestart(view: FleetView): HostRun[] {
-  const placed = view.members.flatMap(({ hostId: host, name }) => (host ? { host, name } : []));
-  const silent = [...placed, ...missingStandbys(view)].filter(({ host }) => !hostOf(host, view));
-  return [
-    ...view.hosts.map(({ id, name, boot }) => ({ host: id, name, boot })),
-    ...silent.map(({ host, name }) => ({ host, name, boot: UNKNOWN_BOOT })),
-  ];
+  const placed = view.members.flatMap(({ agent, hostId: host, name, peerUrls }) =>
+    agent === undefined && host !== undefined ? { host, name, peerUrls } : [],
+  );
+  const silent = [...placed, ...missingStandbys(view)]
+    .map(({ host, name, peerUrls: [peerUrl] }) => ({ host, name, boot: UNKNOWN_BOOT, peerUrl }))
+    .filter((run) => !hostOf(run, view));
+  return [...view.hosts.map(({ id, name, boot }) => ({ host: id, name, boot })), ...silent];
 }
 
-function bootOf({ host, boot }: HostRun, view: FleetView): string {
-  return boot === UNKNOWN_BOOT ? (hostOf(host, view)?.boot ?? boot) : boot;
+function bootOf(run: HostRun, view: FleetView): string {
+  return run.boot === UNKNOWN_BOOT ? (hostOf(run, view)?.boot ?? run.boot) : run.boot;
 }
 
-function hostOf(id: string, { hosts }: FleetView): HostReport | undefined {
-  return hosts.find((host) => host.id === id);
+function hostOf(run: HostRun, { hosts }: FleetView): HostReport | undefined {
+  return hosts.find((host) => isRunOn(run, host));
 }
 
 /**
@@ -101,7 +99,7 @@ export function nextRestart(view: FleetView): FleetPlan | undefined {
   };
   // Skip hosts that have restarted since the command: they run the installed version. A silent
   // standby or replica is not awaited, but gets its turn if it responds before the end.
-  const silent = restart.pending.filter(({ host }) => !hostOf(host, view));
+  const silent = restart.pending.filter((run) => !hostOf(run, view));
   const [current, ...due] = restart.pending
     .map((run) => ({ ...run, boot: bootOf(run, view) }))
     .filter((run) => reportOf(run) !== undefined)
