@@ -1,4 +1,5 @@
 /** The manual's procedures that change a cluster's members, program and keys, for steps.ts. */
+import type { FleetStatus } from "#fleet";
 import { ROOT } from "../../support/harness/process.ts";
 import { stopsBetween } from "../../support/harness/release.ts";
 import { startDns } from "./dns.ts";
@@ -12,6 +13,7 @@ import {
   switchFeatures,
 } from "./features.ts";
 import { command } from "./manual.ts";
+import { Violation } from "./shell.ts";
 import type { Site } from "./site.ts";
 import { toleratesLoss } from "./step.ts";
 
@@ -169,9 +171,20 @@ export async function changeProgram(
   } else {
     for (const host of site.machines) await site.configure(host);
     await restartByCommand(site);
+    if (has(site, "fleet")) await checkVersions(site, old);
   }
   const added = active(site).filter((name) => !kept.includes(name));
   await turnOn(site, added);
+}
+
+/** The changelog says to repeat a restart that an earlier release led, if it left out a host. */
+async function checkVersions(site: Site, old: Program): Promise<void> {
+  const status = await site.until("holdfast ctl fleet status -w json 2>/dev/null");
+  const versions = new Set((JSON.parse(status) as FleetStatus).hosts.map((host) => host.version));
+  versions.delete("");
+  if (versions.size <= 1) return;
+  if (old === "current") throw new Violation("fleet restart restarts every host", status);
+  await restartByCommand(site);
 }
 
 /** Returns the flag that the command asks for, if any. */
