@@ -31,12 +31,14 @@ export function nextSeatStep([self, ...others]: Hosts): SeatStep | undefined {
 }
 
 /**
- * Whether this member is missing from its cluster because the entry that added it was rolled back,
- * rather than because it was removed. No peer then knows of a removal, so no peer will tell the
- * member to stop. Call only after a "stop-removed" verdict.
+ * Whether no peer will tell this member to stop: the entry that added it was rolled back, or only
+ * hosts that it does not dial know of its removal. Call only after a "stop-removed" verdict.
  */
 export function isUnlisted([self, ...others]: Hosts): boolean {
-  const { id = "", leader, hasLostData } = self.member ?? {};
-  const isTold = others.some(({ member }) => member?.removed.includes(id));
+  const { id = "", leader, hasLostData, members = [] } = self.member ?? {};
+  const isTold = others.some(
+    ({ member, peerUrls }) =>
+      member?.removed.includes(id) && members.some((row) => isAt(row, peerUrls)),
+  );
   return leader === undefined && hasLostData !== true && !isTold;
 }

@@ -77,6 +77,15 @@ test("an agent's step: the member's addition was rolled back → stops once the 
   assert.equal(step(voter("d", EARLY, { members }), leader), "none", "it is still joining");
 });
 
+test("without an agent: only a host that the member does not dial knows of its removal → it stops", () => {
+  const removal = { leader: "b", members: rows("b"), removed: ["a"] };
+  const kindIn = (members: string): string => {
+    const self = { ...voter("a", EARLY, { members: rows(members) }), boot: undefined };
+    return dataStep([self, voter("b", LATE, removal)]).kind;
+  };
+  assert.deepEqual([kindIn("acd"), kindIn("abc")], ["stop-removed", "none"]);
+});
+
 test("an agent's step: a copy serves → stops only for an original that has its writes", () => {
   const copy = voter("x", LATE, { id: "a", leader: "a" });
   assert.equal(step(copy, stopped(voter("a", LATE))), "suspend");
