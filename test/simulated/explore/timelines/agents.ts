@@ -136,7 +136,8 @@ function withData(sight: Sight, host: Holder, step: HostStep, isCurrent: boolean
       const side = step.by && quorumOf(sight, host);
       const isInformed = side && isCurrent && host.data.log === side[0].data.log;
       const breach = isInformed ? checkGivingWay(sight, side) : undefined;
-      return move(text, changed(host, { state, replacedBy: step.by }), breach);
+      const isReleased = host.data.isReleased === true;
+      return move(text, changed(host, { state, isReleased, replacedBy: step.by }), breach);
     }
     case "leave": {
       const loss = checkLeaving(host, successorsOf(sight, host, step.reason), step.reason);

@@ -37,10 +37,20 @@ function descends(log: Log | undefined, ancestor: Log): boolean {
   return log !== undefined && (log === ancestor || descends(log.parent, ancestor));
 }
 
-/** 1 for a restore or recovery that has accepted writes, -1 for one that has not, and else 0. */
-function claimOf(log: Log, other: Log): number {
+/** The first restore or recovery in `log` that `other` does not have. */
+function departureOf(log: Log | undefined, other: Log): Log | undefined {
   const start = firstOwnEntry(log);
-  if (start === undefined || descends(other, start)) return 0;
+  if (start === undefined || descends(other, start)) return undefined;
+  return departureOf(start.parent, other) ?? start;
+}
+
+/**
+ * 1 for a restore or recovery that has accepted writes, -1 for one that has not, -2 for a cluster
+ * that never had a write, and else 0.
+ */
+function claimOf(log: Log, other: Log): number {
+  const start = departureOf(log, other);
+  if (start === undefined) return log.writes === 0 ? -2 : 0;
   return (log.writes & ~start.writes & CLIENT_WRITES) === 0 ? -1 : 1;
 }
 
