@@ -174,14 +174,13 @@ const VERDICTS: Readonly<Record<string, string>> = {
   gone: "reject with tcp reset",
 };
 
-function expectedOfPort(site: Site, { name, fault, role }: Cell): Expectation {
+function expectedOfPort(site: Site, { name, fault }: Cell): Expectation {
   if (fault === "wrong") return { codes: DOWN };
   if (fault === "slow") return ONLY_SLOWER;
   if (name === OUTBOUND || name === "listen-peer-urls") {
     return hasPeers(site) ? { codes: CUT_OFF } : { excuse: "It has no peers." };
   }
   if (name !== "listen-client-urls") return { excuse: "No host advertises this port." };
-  if (role === "standby") return { excuse: "A standby serves no clients." };
   return { codes: ["endpoint-unreachable", ...DOWN] };
 }
 
