@@ -259,6 +259,7 @@ async function remedy(site: Site, mishap: Mishap, all: readonly Mishap[]): Promi
         !isLast || (isGreen && (await promises.hold(site, health)) && (await checkWrites(site)));
       if (isWell && elapsedSeconds >= seconds) break;
       await afterElections(health);
+      await moveLeftOutBackups(site, findings);
       if (elapsedSeconds * 1_000 < seconds * 1_000 + WAIT_MS_MAX) continue;
       throw new Violation("an excused mishap does no harm", describe(findings));
     }
