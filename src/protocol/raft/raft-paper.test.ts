@@ -549,6 +549,14 @@ test("Raft: members with an active leader ignore vote requests (§4.2.3)", () =>
   assert.equal(cluster.node(2n).raft.lead, 1n);
 });
 
+test("Raft: a leader has stepped down, and its followers have not noticed → they elect it again", () => {
+  const cluster = newLeader({ checkQuorum: true, preVote: true });
+  cluster.node(1n).raft.becomeFollower(1, 0n);
+  cluster.node(1n).campaign();
+  cluster.settle();
+  assert.deepEqual([cluster.node(1n).raft.role, cluster.node(2n).raft.term], ["leader", 2]);
+});
+
 /* Transfer, pre-vote, quorum check */
 
 test("Raft: a leadership transfer bypasses the lease and pre-vote (§3.10)", () => {

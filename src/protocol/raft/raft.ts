@@ -428,10 +428,12 @@ export class Raft {
     const { type } = message;
     if (type === MessageType.VOTE || type === MessageType.PRE_VOTE) {
       // Ignore vote requests while our leader is active, so that a member that rejoins after a
-      // partition cannot depose the leader (thesis 4.2.3).
+      // partition cannot depose the leader (thesis 4.2.3). Unlike in etcd, the leader's own request
+      // counts: it has stepped down, and its last heartbeats may only have arrived late.
       const isLeaseValid =
         this.#checkQuorum &&
         this.lead !== NONE &&
+        this.lead !== message.from &&
         this.#electionElapsed < this.#options.electionTimeoutTicks;
       if (isLeaseValid && !message.context.equals(TRANSFER_CONTEXT)) return false;
     }
