@@ -31,14 +31,20 @@ export function nextSeatStep([self, ...others]: Hosts): SeatStep | undefined {
 }
 
 /**
- * Whether no peer will tell this member to stop: the entry that added it was rolled back, or only
- * hosts that it does not dial know of its removal. Call only after a "stop-removed" verdict.
+ * Whether this member must be stopped, because no peer will tell it to: the entry that added it was
+ * rolled back, or only hosts that it does not dial know of its removal. Call only after a
+ * "stop-removed" verdict.
  */
 export function isUnlisted([self, ...others]: Hosts): boolean {
   const { id = "", leader, hasLostData, members = [] } = self.member ?? {};
-  const isTold = others.some(
-    ({ member, peerUrls }) =>
-      member?.removed.includes(id) && members.some((row) => isAt(row, peerUrls)),
+  if (leader !== undefined || hasLostData === true) return false;
+  const removers = others.filter(({ member }) => member?.removed.includes(id));
+  if (removers.length === 0) return true;
+  // A member without an incarnation may have started on an empty disk, and then rejoins by itself.
+  if (self.cluster?.incarnation === undefined) return false;
+  const isOnServingSide = [self, ...others].some(
+    ({ member }) => member?.isIncumbent === true && member.members.some((row) => row.id === id),
   );
-  return leader === undefined && hasLostData !== true && !isTold;
+  const isTold = removers.some(({ peerUrls }) => members.some((row) => isAt(row, peerUrls)));
+  return !isOnServingSide && !isTold;
 }

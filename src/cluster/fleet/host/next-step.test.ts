@@ -86,6 +86,15 @@ test("without an agent: only a host that the member does not dial knows of its r
   assert.deepEqual([kindIn("acd"), kindIn("abc")], ["stop-removed", "none"]);
 });
 
+test("without an agent: an undialed host has removed an empty member, or one that serves → it stays", () => {
+  const remover = voter("b", LATE, { leader: "b", members: rows("b"), removed: ["a"] });
+  const self = { ...voter("a", EARLY, { members: rows("acd") }), boot: undefined };
+  const empty = { ...self, cluster: { id: self.cluster!.id, incarnation: undefined } };
+  assert.equal(dataStep([empty, remover]).kind, "none");
+  const serving = voter("c", EARLY, { members: rows("acd"), isIncumbent: true });
+  assert.equal(dataStep([self, remover, serving]).kind, "none");
+});
+
 test("an agent's step: a copy serves → stops only for an original that has its writes", () => {
   const copy = voter("x", LATE, { id: "a", leader: "a" });
   assert.equal(step(copy, stopped(voter("a", LATE))), "suspend");
