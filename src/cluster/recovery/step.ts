@@ -5,7 +5,7 @@
  */
 import { assert } from "#base";
 import type { Hosts } from "./facts.ts";
-import { hasAgent, isSameCluster } from "./hosts.ts";
+import { hasAgent, isAt, isSameCluster } from "./hosts.ts";
 import { isUnlisted, seatOf } from "./seats.ts";
 import { type DataVerdict, verdictOn } from "./verdict.ts";
 
@@ -14,11 +14,12 @@ export type DataStep = DataVerdict | { readonly kind: "none" };
 
 const NONE: DataStep = { kind: "none" };
 
-/** `isInRepair` means that the member is being replaced, and stops by itself once it is removed. */
+/** `isInRepair` means that the member is being replaced, and stops when told of its removal. */
 export function dataStep(hosts: Hosts, isInRepair = false): DataStep {
   const [self] = hosts;
   const verdict = verdictOn(hosts);
-  if (verdict.kind === "stop-removed" && isInRepair) return NONE;
+  if (verdict.kind === "stop-removed" && isInRepair)
+    return hasAgent(self) && !reachesPeer(hosts) ? verdict : NONE;
   if (hasAgent(self)) return verdict;
   switch (verdict.kind) {
     // The member itself detects that it was cloned, and normally also that it was removed.
@@ -31,6 +32,12 @@ export function dataStep(hosts: Hosts, isInRepair = false): DataStep {
     default:
       return verdict;
   }
+}
+
+/** Whether a member runs at one of the addresses that this host's member dials. */
+function reachesPeer([self, ...others]: Hosts): boolean {
+  const rows = self.member?.members ?? [];
+  return others.some(({ member, peerUrls }) => member && rows.some((row) => isAt(row, peerUrls)));
 }
 
 /** Asserts the invariants of a step that is about to be carried out. */

@@ -61,6 +61,12 @@ test("an agent's step: a quarantined member is removed → its own repair stops 
   assert.deepEqual([kindIf(false), kindIf(true)], ["stop-removed", "none"]);
 });
 
+test("an agent's step: a quarantined member is removed, and all its peers have moved → it is stopped", () => {
+  const leader = voter("a", LATE, { leader: "a", members: rows("abd"), removed: ["c"] });
+  const moved = { ...leader, peerUrls: urlsOf("x") };
+  assert.equal(dataStep([voter("c", EARLY), moved], true).kind, "stop-removed");
+});
+
 test("an agent's step: the removal was rolled back → leaves for a leader that has its writes", () => {
   const removed = stopped(voter("c", LATE), { isRemoved: true });
   assert.equal(step(removed, voter("a", LATE, { leader: "a" })), "leave");
