@@ -68,7 +68,7 @@ export class MistakenCluster extends MixedCluster {
       first.start();
     } else {
       const side = end === "kept" ? serving : waiting;
-      assert.ok(await this.operator.disaster(side), "the side to keep refuses the command");
+      assert.ok(await this.operator.keep(side), "the side to keep refuses the command");
     }
     await this.converge();
     await this.checkWrites();

@@ -13,6 +13,7 @@ const FORK_WAIT_MS = 4_000;
 const QUORUM_WAIT_MS = 15_000;
 /** The operator takes up to this long to answer the command's question. */
 const ANSWER_MS_MAX = 1_500;
+const REFERRAL = /^(\w+) has newer data; run this command there$/;
 const SHOWN_LINE = /^ {2}(\w+)\b.* with (\d+) writes? that \w+ lacks\.$/gm;
 
 /** The `history-fork` findings of the hosts' supervisors. */
@@ -42,6 +43,8 @@ export class Operator {
   /** What each command did. */
   readonly commands: DisasterPlan["kind"][] = [];
   readonly #world: World;
+  /** The hosts that refusals have named for having newer data. */
+  readonly #referrals = new Set<string>();
   #forkSinceMs: number | undefined;
   #leaderlessSinceMs: number | undefined;
 
@@ -63,12 +66,19 @@ export class Operator {
     this.#forkSinceMs = fork === undefined ? undefined : (this.#forkSinceMs ?? nowMs);
     this.#leaderlessSinceMs = hasLeader ? undefined : (this.#leaderlessSinceMs ?? nowMs);
     if (nowMs - (this.#forkSinceMs ?? nowMs) >= FORK_WAIT_MS) {
-      assert.ok(await this.disaster(side), `the side to keep refuses the command for ${fork}`);
+      assert.ok(await this.keep(side), `the side to keep refuses the command for ${fork}`);
       this.#forkSinceMs = cluster.nowMs;
     } else if (nowMs - (this.#leaderlessSinceMs ?? nowMs) >= QUORUM_WAIT_MS) {
       assert.ok(await this.disaster([...side, ...hosts]), "no leader, and no host may recover");
       this.#leaderlessSinceMs = undefined;
     }
+  }
+
+  /** Runs the command on `side`, or else where it says to: a standby may have joined that side. */
+  async keep(side: readonly SimulatedHost[]): Promise<SimulatedHost | undefined> {
+    this.#referrals.clear();
+    const isNamed = ({ name }: SimulatedHost): boolean => this.#referrals.has(name);
+    return (await this.disaster(side)) ?? this.disaster(this.#world.hosts.filter(isNamed));
   }
 
   /**
@@ -97,6 +107,8 @@ export class Operator {
     const reports = await cluster.settled(control.freshHosts());
     const { text, refusal, plan } = checkDisaster(reports, host.node.process.wallMs());
     cluster.note(`operator: disaster on ${host.name}: ${JSON.stringify(refusal ?? text)}`);
+    const [, referral] = REFERRAL.exec(refusal ?? "") ?? [];
+    if (referral !== undefined) this.#referrals.add(referral);
     if (plan === undefined || !kinds.includes(plan.kind)) return undefined;
     await this.#read(text, host);
     await cluster.run(cluster.prng.below(ANSWER_MS_MAX));
