@@ -41,6 +41,8 @@ test("checkDisaster: on a replaced host → replaces the successor only if that 
   assert.deepEqual(checkDisaster([held, other], 0).plan?.replaces, [other.cluster]);
   const { refusal = "" } = checkDisaster([{ ...held, lineage: EARLY }, other], 0);
   assert.match(refusal, /already recovered on c/);
+  const stopping = { ...held, lineage: undefined, omitsLineage: true };
+  assert.match(checkDisaster([stopping, other], 0).refusal!, /is stopping.* again$/);
   const old = { ...other, lineage: undefined, member: { ...other.member!, leader: undefined } };
   assert.deepEqual(checkDisaster([held, old], 0).plan?.replaces, [other.cluster]);
 });

@@ -229,6 +229,8 @@ function refusalOf(hosts: Hosts): string | undefined {
     const mayLack = found === "unknown" && self.replacedBy !== undefined && !isLeader(host);
     return found !== "lacks" && !mayLack && succeeds(host, self.cluster);
   });
+  if (recovered.length > 0 && isStopping(self))
+    return "this host's member is stopping; wait a few seconds, and run this command again";
   if (recovered.length > 0) {
     const next = recovered.some(isLeader)
       ? "this host will join it"
