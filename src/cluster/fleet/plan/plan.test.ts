@@ -157,6 +157,13 @@ test("plan: a host is silent when a restart begins or reaches it → it restarts
     "restart c",
     "restart b",
   ]);
+  const withoutB = "a b::down c e::standby,clone";
+  const pinned = (hosts: string) =>
+    begun(hosts).restart!.pending.flatMap(({ name, peerUrl }) => (peerUrl ? name : []));
+  assert.deepEqual(
+    [pinned(cloned), pinned(withoutB), pinned("a b::down c")],
+    [["b", "e"], ["e", "b"], []],
+  );
   assert.deepEqual(restarted(begun(all), withoutD, all), ["restart b", "restart d"]);
   assert.equal(
     restarted(begun(withoutD), withoutD, withoutD, withoutD).at(-1),

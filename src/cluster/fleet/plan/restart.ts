@@ -27,7 +27,19 @@ export function runsToRestart(view: FleetView): HostRun[] {
   const silent = [...placed, ...missingStandbys(view)]
     .map(({ host, name, peerUrls: [peerUrl] }) => ({ host, name, boot: UNKNOWN_BOOT, peerUrl }))
     .filter((run) => !hostOf(run, view));
-  return [...view.hosts.map(({ id, name, boot }) => ({ host: id, name, boot })), ...silent];
+  const runs = [
+    ...view.hosts.map(({ id, name, boot, peerUrls: [peerUrl] }) => ({
+      host: id,
+      name,
+      boot,
+      peerUrl,
+    })),
+    ...silent,
+  ];
+  // Only clones are told apart by their address, so any other host may return at a new one.
+  return runs.map(({ peerUrl, ...run }) =>
+    runs.filter(({ host }) => host === run.host).length > 1 ? { ...run, peerUrl } : run,
+  );
 }
 
 function bootOf(run: HostRun, view: FleetView): string {
