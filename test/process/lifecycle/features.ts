@@ -109,7 +109,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     ],
   },
   jwt: {
-    since: "0.2.0",
+    since: "etcd",
     needs: ["auth"],
     flags: () => "--auth-token=jwt,sign-method=EdDSA,priv-key=etc/token.key",
   },
