@@ -132,8 +132,8 @@ const STAGES: readonly Stage[] = [
   {
     name: "mutants",
     command: "test/standalone/mutants/main.ts",
-    summary: /^\d+ mutants|lives/,
-    failure: /lives/,
+    summary: /^\d+ mutants|\*\*lives/,
+    failure: /\*\*lives/,
   },
 ];
 /** These have no time limit, so they run beside the others at the lowest priority. */
