@@ -20,6 +20,8 @@ import { atExit, Background, poll, temporaryDirectory } from "./process.ts";
 
 const BYTES = 768 * 1024 * 1024;
 const SECTOR_BYTES = 512;
+/** ext4 cannot mount with a torn superblock: it verifies the checksum before it reads its journal. */
+const SUPERBLOCK = { offset: 1_024, bytes: 1_024 };
 const HEADER_BYTES = 12;
 /** Without the ordering of data by which ext4 forgives a missing sync. */
 const MOUNT_OPTIONS = "loop,data=writeback,noauto_da_alloc";
@@ -59,11 +61,15 @@ const FATES: Readonly<Record<string, (writes: readonly Write[], prng: Prng) => W
       .filter(() => prng.chance(0.7)),
 };
 
+/** The parts of a write that are kept or lost whole. The superblock counts as one sector. */
 function sectorsOf({ offset, data }: Write): Write[] {
-  return Array.from({ length: Math.ceil(data.length / SECTOR_BYTES) }, (_, at) => ({
-    offset: offset + at * SECTOR_BYTES,
-    data: data.subarray(at * SECTOR_BYTES, (at + 1) * SECTOR_BYTES),
-  }));
+  const sectors: Write[] = [];
+  for (let at = 0; at < data.length; ) {
+    const bytes = offset + at === SUPERBLOCK.offset ? SUPERBLOCK.bytes : SECTOR_BYTES;
+    sectors.push({ offset: offset + at, data: data.subarray(at, at + bytes) });
+    at += bytes;
+  }
+  return sectors;
 }
 
 function shuffled<T>(items: readonly T[], prng: Prng): T[] {
