@@ -20,7 +20,7 @@ import { atExit, Background, poll, temporaryDirectory } from "./process.ts";
 
 const BYTES = 768 * 1024 * 1024;
 const SECTOR_BYTES = 512;
-/** ext4 cannot mount with a torn superblock: it verifies the checksum before it reads its journal. */
+/** ext4 cannot repair a torn superblock: it verifies the checksum before it reads its journal. */
 const SUPERBLOCK = { offset: 1_024, bytes: 1_024 };
 const HEADER_BYTES = 12;
 /** Without the ordering of data by which ext4 forgives a missing sync. */
