@@ -4,7 +4,7 @@
  * the member is only ever fenced or restarted. Pure.
  */
 import { assert } from "#base";
-import type { Hosts } from "./facts.ts";
+import type { HostFacts, Hosts } from "./facts.ts";
 import { hasAgent, isAt, isSameCluster } from "./hosts.ts";
 import { isUnlisted, seatOf } from "./seats.ts";
 import { type DataVerdict, verdictOn } from "./verdict.ts";
@@ -19,7 +19,7 @@ export function dataStep(hosts: Hosts, isInRepair = false): DataStep {
   const [self] = hosts;
   const verdict = verdictOn(hosts);
   if (verdict.kind === "stop-removed" && isInRepair)
-    return hasAgent(self) && !reachesPeer(hosts) ? verdict : NONE;
+    return hasAgent(self) && hasLostAllPeers(hosts) ? verdict : NONE;
   if (hasAgent(self)) return verdict;
   switch (verdict.kind) {
     // The member itself detects that it was cloned, and normally also that it was removed.
@@ -34,10 +34,15 @@ export function dataStep(hosts: Hosts, isInRepair = false): DataStep {
   }
 }
 
-/** Whether a member runs at one of the addresses that this host's member dials. */
-function reachesPeer([self, ...others]: Hosts): boolean {
+/**
+ * Whether no member runs at any of the addresses that this host's member dials. A member that has
+ * lost its store lists none, but still dials the peers that it loaded at startup.
+ */
+function hasLostAllPeers([self, ...others]: Hosts): boolean {
   const rows = self.member?.members ?? [];
-  return others.some(({ member, peerUrls }) => member && rows.some((row) => isAt(row, peerUrls)));
+  const isDialed = ({ member, peerUrls }: HostFacts): boolean =>
+    member !== undefined && rows.some((row) => isAt(row, peerUrls));
+  return rows.length > 0 && !others.some(isDialed);
 }
 
 /** Asserts the invariants of a step that is about to be carried out. */

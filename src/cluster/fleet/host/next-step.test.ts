@@ -67,6 +67,11 @@ test("an agent's step: a quarantined member is removed, and all its peers have m
   assert.equal(dataStep([voter("c", EARLY), moved], true).kind, "stop-removed");
 });
 
+test("an agent's step: a member in repair lists no peers → its repair goes on", () => {
+  const remover = voter("b", LATE, { leader: "b", members: rows("b"), removed: ["c"] });
+  assert.equal(dataStep([voter("c", EARLY, { members: [] }), remover], true).kind, "none");
+});
+
 test("an agent's step: the removal was rolled back → leaves for a leader that has its writes", () => {
   const removed = stopped(voter("c", LATE), { isRemoved: true });
   assert.equal(step(removed, voter("a", LATE, { leader: "a" })), "leave");
