@@ -43,7 +43,9 @@ export function isUnlisted([self, ...others]: Hosts): boolean {
   // A member without an incarnation may have started on an empty disk, and then rejoins by itself.
   if (self.cluster?.incarnation === undefined) return false;
   const isOnServingSide = [self, ...others].some(
-    ({ member }) => member?.isIncumbent === true && member.members.some((row) => row.id === id),
+    ({ member }) =>
+      member?.members.some((row) => row.id === id) &&
+      (member.isIncumbent === true || member.leader !== undefined),
   );
   const isTold = removers.some(({ peerUrls }) => members.some((row) => isAt(row, peerUrls)));
   return !isOnServingSide && !isTold;
