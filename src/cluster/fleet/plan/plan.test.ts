@@ -17,6 +17,8 @@ import {
   readRecord,
   recordAfterDisaster,
   settled,
+  type HostRun,
+  UNKNOWN_BOOT,
 } from "../record.ts";
 import type { HostReport } from "../report.ts";
 import { statusOf, reasonNotToStop } from "../status.ts";
@@ -169,6 +171,28 @@ test("plan: a host is silent when a restart begins or reaches it → it restarts
     restarted(begun(withoutD), withoutD, withoutD, withoutD).at(-1),
     "all hosts have restarted, except d, which did not respond",
   );
+});
+
+test("plan: a restart began while a host's member had its old address → the host is no clone", () => {
+  const hosts = view("a b c").hosts;
+  const { id: host, name, boot, peerUrls } = hosts.find((one) => one.name === "b")!;
+  const moved = { host, name, boot, peerUrl: peerUrls[0] };
+  const before = { host, name, boot: UNKNOWN_BOOT, peerUrl: urlsOf("x")[0] };
+  const planOf = (...pending: HostRun[]) =>
+    plan(view("a b c", { restart: { state: "running", pending } }), 0) as PlanStep;
+  const { current, pending } = planOf(moved, before).changes!.restart!;
+  assert.deepEqual([current?.name, current?.peerUrl, pending], ["b", undefined, []]);
+  assert.equal(planOf(before).text, "all hosts have restarted");
+});
+
+test("plan: a voter was silent when a restart began, and returns with a clone → the voter restarts", () => {
+  const { restart } = planCommand({ kind: "restart", cancel: false }, view("a b::down c")).changes!;
+  const pending = restart!.pending.filter(({ name }) => name === "b");
+  const cloned = view("a b c e::standby,clone", { restart: { state: "running", pending } });
+  for (const hosts of [cloned.hosts, cloned.hosts.toReversed()]) {
+    const { current } = (plan({ ...cloned, hosts }, 0) as PlanStep).changes!.restart!;
+    assert.equal(current?.peerUrl, urlsOf("b")[0]);
+  }
 });
 
 test("plan: a learner does not respond → it is not said to be catching up", () => {

@@ -46,8 +46,16 @@ function bootOf(run: HostRun, view: FleetView): string {
   return run.boot === UNKNOWN_BOOT ? (hostOf(run, view)?.boot ?? run.boot) : run.boot;
 }
 
-function hostOf(run: HostRun, { hosts }: FleetView): HostReport | undefined {
-  return hosts.find((host) => isRunOn(run, host));
+/** Of a host and its clones, the one that runs a member counts first. */
+function hostOf(run: HostRun, { hosts, members }: FleetView): HostReport | undefined {
+  const matches = hosts.filter((host) => isRunOn(run, host));
+  return matches.find((host) => members.some(({ agent }) => agent === host)) ?? matches[0];
+}
+
+/** Whether the run stands for a silent host at an address that the fleet no longer uses. */
+function hasMoved({ boot, peerUrl }: HostRun, view: FleetView): boolean {
+  if (boot !== UNKNOWN_BOOT || peerUrl === undefined) return false;
+  return ![...view.members, ...missingStandbys(view)].some((one) => one.peerUrls.includes(peerUrl));
 }
 
 /**
@@ -111,7 +119,7 @@ export function nextRestart(view: FleetView): FleetPlan | undefined {
   };
   // Skip hosts that have restarted since the command: they run the installed version. A silent
   // standby or replica is not awaited, but gets its turn if it responds before the end.
-  const silent = restart.pending.filter((run) => !hostOf(run, view));
+  const silent = restart.pending.filter((run) => !hostOf(run, view) && !hasMoved(run, view));
   const [current, ...due] = restart.pending
     .map((run) => ({ ...run, boot: bootOf(run, view) }))
     .filter((run) => reportOf(run) !== undefined)
@@ -138,8 +146,10 @@ export function nextRestart(view: FleetView): FleetPlan | undefined {
     const text = `transfer the leadership to ${successor.name} before ${current.name} restarts`;
     return step(text, { kind: "transfer", id: successor.id });
   }
-  const hasClone = view.hosts.some(({ id, boot }) => id === current.host && boot !== current.boot);
-  const run = hasClone ? { ...current, peerUrl: reportOf(current)?.peerUrls[0] } : current;
+  const hasClone =
+    view.hosts.some(({ id, boot }) => id === current.host && boot !== current.boot) ||
+    silent.some(({ host }) => host === current.host);
+  const run = { ...current, peerUrl: hasClone ? reportOf(current)?.peerUrls[0] : undefined };
   const pending = [...due, ...silent];
   return step(`restart ${run.name}`, undefined, { restart: { ...restart, pending, current: run } });
 }
