@@ -1,6 +1,6 @@
 /** Repairs that need no operator, and the other ways into the decisions of the command. */
 import assert from "node:assert/strict";
-import { keepDataOf } from "../../support/harness/disaster.ts";
+import { keepDataOf, untilOffered } from "../../support/harness/disaster.ts";
 import { inBothModes } from "./scene.ts";
 
 inBothModes(
@@ -53,8 +53,14 @@ inBothModes(
     // A recovery that has only just started, and has no write, would give way to the original.
     await scene.put(h1, "/recovered");
     scene.start(h2, h3);
-    for (const { server } of [h2, h3]) await server.says(/keeps its data/);
-    assert.match(await keepDataOf(h1.directory), /h2 is at .* 1 write that h1 lacks/);
+    // An agent stops its member and reads its log. Without agents, the members elect a leader and
+    // apply the write. Until then, what the two hosts report still changes.
+    const waits = scene.mode === "agents" ? /holds 1 write that h1 lacks/ : /keeps its data/;
+    for (const { server } of [h2, h3]) await server.says(waits);
+    const loss = /( +h[23] is at revision 3, with 1 write that h1 lacks\.\n){2}/;
+    await untilOffered(h1.directory, loss);
+    assert.deepEqual(scene.aside(), []);
+    assert.match(await keepDataOf(h1.directory), loss);
     await scene.whole(["/common", "/recovered"]);
   },
 );

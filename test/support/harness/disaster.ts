@@ -1,4 +1,4 @@
-/** Runs `holdfast disaster` on a running host, and answers its questions with yes. */
+/** Runs `holdfast disaster` on a running host, and answers its questions. */
 import assert from "node:assert/strict";
 import { poll, temporaryDirectory } from "./process.ts";
 import { Shell } from "./shell.ts";
@@ -20,4 +20,16 @@ export async function keepDataOf(directory: string): Promise<string> {
   };
   await poll("disaster is accepted", isDone, 30_000).catch(() => assert.fail(output));
   return output;
+}
+
+/** Declines the command's offer until that matches `expected`, as the host learns of the others. */
+export async function untilOffered(directory: string, expected: RegExp): Promise<void> {
+  const shell = new Shell(temporaryDirectory("shell"), {});
+  let output = "";
+  const isOffered = async (): Promise<boolean> => {
+    const { stdout, stderr } = await shell.run(`echo no | holdfast disaster ${directory}`, WAIT_MS);
+    output = stdout + stderr;
+    return expected.test(output);
+  };
+  await poll("the offer", isOffered, 30_000).catch(() => assert.match(output, expected));
 }
