@@ -37,6 +37,7 @@ export function createWatchHub(store: WatchedStore, options: WatchHubOptions): W
 class Hub implements WatchHub, StreamHost {
   readonly #store: WatchedStore;
   readonly #progressIntervalMs: number;
+  readonly #isPaused: () => boolean;
   readonly #index = new GroupIndex();
   readonly #delivery: Delivery;
   readonly #history: History;
@@ -53,6 +54,7 @@ class Hub implements WatchHub, StreamHost {
   constructor(store: WatchedStore, options: WatchHubOptions) {
     this.#store = store;
     this.#progressIntervalMs = options.progressIntervalMs;
+    this.#isPaused = options.isPaused ?? (() => false);
     const { budgetBytes } = options;
     this.#history = new History(store, budgetBytes);
     this.#delivery = new Delivery(store, options.fragmentBytesMax);
@@ -109,6 +111,8 @@ class Hub implements WatchHub, StreamHost {
   }
 
   tick(nowMs: number): void {
+    // A pause can end without a write, which would have begun the next step.
+    if (this.#isWorkAnnounced && !this.#isPaused()) this.onWork();
     for (const stream of this.#streams) {
       if (stream.progressing.size > 0) this.#tickStream(stream, nowMs);
     }
@@ -243,7 +247,7 @@ class Hub implements WatchHub, StreamHost {
   /** Answers the stream's progress request, but only if all its watches have caught up (DV-07). */
   #tryProgress(stream: HubStream): boolean {
     const revision = this.#live.deliveredRevision;
-    if (stream.behind.length > 0 || stream.isBlocked) return false;
+    if (stream.behind.length > 0 || stream.isBlocked || this.#isPaused()) return false;
     if (revision < stream.progressTarget || revision < stream.sentRevision) return false;
     // A client resumes all its watches from the reported revision. Wait until that revision has
     // reached every watch's start, or a resumed watch would get events from before its start.
@@ -285,6 +289,7 @@ class Hub implements WatchHub, StreamHost {
     if (stream.isBlocked || watch.syncedPosition < 0 || revision < stream.sentRevision) return;
     // A watch that starts at a future revision has no progress to report yet.
     if (watch.nextRevision > revision + 1) return;
+    if (this.#isPaused()) return;
     watch.isProgressDue = false;
     watch.resumeRevision = revision;
     this.#progress(stream, watch.id, revision);

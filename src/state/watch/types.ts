@@ -122,6 +122,8 @@ export interface WatchHubOptions {
    * is lower than that buffer's default.
    */
   readonly budgetBytes?: number | undefined;
+  /** Whether to hold back progress notifications, because the store's revision may be wrong. */
+  readonly isPaused?: () => boolean;
 }
 
 export interface WatchStats {

@@ -66,3 +66,32 @@ test("WatchPump: a short progress interval → the first notification comes afte
   time.advance(1);
   assert.deepEqual(texts(sink.take()), ["progress 0:1"]);
 });
+
+/** Regression: a diverged member reported a revision, and its client resumed past a real event. */
+test("WatchPump: the member is quarantined → no progress is reported until that ends", () => {
+  const time = new ManualTime();
+  let isQuarantined = false;
+  const pump = new WatchPump({
+    state: { current: { store: new ModelStore() } },
+    isPaused: () => isQuarantined,
+    progressIntervalMs: 100,
+    fragmentBytesMax: 1_000_000,
+    ...{ clock: time, timers: time, scheduler: new Scheduler(time, time) },
+    entropy: { bytes: () => Buffer.alloc(2) },
+    onBroken: assert.fail,
+  });
+  const sink = new WatchRecorder();
+  const stream = pump.openStream(sink);
+  stream.create(watchOf({ progressNotify: true }));
+  time.advance(1);
+  sink.take();
+  isQuarantined = true;
+  stream.requestProgress();
+  time.advance(100);
+  pump.hub.tick(time.monotonicMs());
+  assert.deepEqual(texts(sink.take()), []);
+  isQuarantined = false;
+  pump.hub.tick(time.monotonicMs());
+  time.advance(1);
+  assert.deepEqual(texts(sink.take()), ["progress 0:1", "progress -1:1"]);
+});

@@ -19,7 +19,7 @@ const SHORT_INTERVAL_MS = 1_000;
 
 export interface WatchPumpOptions {
   readonly state: { readonly current: { readonly store: WatchedStore } };
-  /** Whether event delivery is paused, because the member is quarantined. */
+  /** Whether events and progress notifications are held back, because the member is quarantined. */
   readonly isPaused: () => boolean;
   readonly progressIntervalMs: number;
   readonly fragmentBytesMax: number;
@@ -46,7 +46,7 @@ export class WatchPump {
 
   constructor(options: WatchPumpOptions) {
     this.#options = options;
-    const { state, progressIntervalMs, fragmentBytesMax, budgetBytes } = options;
+    const { state } = options;
     const watched: WatchedStore = {
       get isCold() {
         return state.current.store.isCold;
@@ -68,7 +68,7 @@ export class WatchPump {
       changesWithin: (main: number, sub: number, maxChanges: number) =>
         state.current.store.changesWithin(main, sub, maxChanges),
     };
-    this.hub = createWatchHub(watched, { progressIntervalMs, fragmentBytesMax, budgetBytes });
+    this.hub = createWatchHub(watched, options);
     this.hub.onWork = () => this.#schedule();
   }
 
