@@ -358,7 +358,7 @@ export class Agent {
     const { host, clock, logger } = this.#options;
     return {
       hosts: () => [...this.hosts(), ...this.#plainHosts()],
-      isInRepair: () => this.#running?.local.isInRepair === true,
+      repairUrls: () => this.#running?.local.repairUrls,
       inspect: async () => void (this.#storedWrites = await host.readStoredWrites()),
       stop: async (isRemoved) => {
         await this.#stopMember();

@@ -63,9 +63,13 @@ export class LocalMember {
     return this.#member.fleet.storeBytes();
   }
 
-  get isInRepair(): boolean {
-    const { isQuarantined, fleet } = this.#member;
-    return isQuarantined && (!fleet.isFenced() || fleet.hasLostData());
+  /** The peer URLs that the member dials during a repair. Undefined at other times. */
+  get repairUrls(): string[] | undefined {
+    const { isQuarantined, fleet, core } = this.#member;
+    if (!isQuarantined || (fleet.isFenced() && !fleet.hasLostData())) return undefined;
+    // A member without a store knows only the peers that it loaded at startup.
+    const listed = this.#member.members();
+    return (listed.length > 0 ? listed : core.recovered.knownPeers).flatMap((row) => row.peerUrls);
   }
 
   /** The IDs of the members that are recovering from a disk rollback. */

@@ -76,6 +76,7 @@ export type ManagedMember = Pick<
   | "readIndex"
   | "onLeaderChange"
   | "fleet"
+  | "core"
 >;
 
 export interface HostedMember {

@@ -4,7 +4,7 @@
  * the member is only ever fenced or restarted. Pure.
  */
 import { assert } from "#base";
-import type { HostFacts, Hosts } from "./facts.ts";
+import type { Hosts } from "./facts.ts";
 import { hasAgent, isAt, isSameCluster } from "./hosts.ts";
 import { isUnlisted, seatOf } from "./seats.ts";
 import { type DataVerdict, verdictOn } from "./verdict.ts";
@@ -14,12 +14,17 @@ export type DataStep = DataVerdict | { readonly kind: "none" };
 
 const NONE: DataStep = { kind: "none" };
 
-/** `isInRepair` means that the member is being replaced, and stops when told of its removal. */
-export function dataStep(hosts: Hosts, isInRepair = false): DataStep {
-  const [self] = hosts;
+/**
+ * `repairUrls` is set while the member is being replaced. It then stops when a peer at one of those
+ * URLs tells it of its removal.
+ */
+export function dataStep(hosts: Hosts, repairUrls?: readonly string[]): DataStep {
+  const [self, ...others] = hosts;
   const verdict = verdictOn(hosts);
-  if (verdict.kind === "stop-removed" && isInRepair)
-    return hasAgent(self) && hasLostAllPeers(hosts) ? verdict : NONE;
+  if (verdict.kind === "stop-removed" && repairUrls !== undefined) {
+    const hasPeer = others.some((other) => other.member !== undefined && isAt(other, repairUrls));
+    return hasAgent(self) && !hasPeer ? verdict : NONE;
+  }
   if (hasAgent(self)) return verdict;
   switch (verdict.kind) {
     // The member itself detects that it was cloned, and normally also that it was removed.
@@ -32,17 +37,6 @@ export function dataStep(hosts: Hosts, isInRepair = false): DataStep {
     default:
       return verdict;
   }
-}
-
-/**
- * Whether no member runs at any of the addresses that this host's member dials. A member that has
- * lost its store lists none, but still dials the peers that it loaded at startup.
- */
-function hasLostAllPeers([self, ...others]: Hosts): boolean {
-  const rows = self.member?.members ?? [];
-  const isDialed = ({ member, peerUrls }: HostFacts): boolean =>
-    member !== undefined && rows.some((row) => isAt(row, peerUrls));
-  return rows.length > 0 && !others.some(isDialed);
 }
 
 /** Asserts the invariants of a step that is about to be carried out. */

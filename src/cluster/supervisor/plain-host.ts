@@ -256,7 +256,10 @@ export class PlainHost {
     return {
       hosts: () => this.hosts(),
       // The cluster that an operator is moving this member away from need not list it.
-      isInRepair: () => this.member.core.repair.filter.awaited !== undefined,
+      repairUrls: () =>
+        this.member.core.repair.filter.awaited === undefined
+          ? undefined
+          : memberUrlsOf(this.report()),
       inspect: async () => assert(false, "a running member reports its lineage"),
       stop: async () => end("removed"),
       // Each round saves the file if it has changed, so a failed save is repeated.

@@ -22,7 +22,7 @@ function setUp() {
     return [{ ...OWN, member }, ...state.others];
   };
   const supervisor = new Supervisor(
-    { hosts, isInRepair: () => false, leave: async () => void (state.left += 1) },
+    { hosts, repairUrls: () => undefined, leave: async () => void (state.left += 1) },
     { electionTimeoutMs: TIMEOUT_MS, clock: time, timers: time, logger: fakeLogger() },
   );
   supervisor.attach({

@@ -31,8 +31,8 @@ type Member = Pick<RaftMember, "fleet" | "id" | "members" | "onLeaderChange" | "
 export interface SupervisedHost {
   /** The facts of all hosts that respond, this one first. */
   hosts(): Hosts;
-  /** Whether the member is being replaced, and deals with its removal itself. */
-  isInRepair(): boolean;
+  /** While the member is being replaced, and deals with its removal itself: the URLs it dials. */
+  repairUrls(): readonly string[] | undefined;
   /** Reads the lineage of the stopped member. */
   inspect(): Promise<void>;
   /** Stops the member, and keeps its data. */
@@ -94,7 +94,7 @@ export class Supervisor {
   /** Decides from the latest facts, fences the member or lifts its fence, and returns the step. */
   review(): DataStep {
     const hosts = this.#host.hosts();
-    const step = dataStep(hosts, this.#host.isInRepair());
+    const step = dataStep(hosts, this.#host.repairUrls());
     if (this.#running === undefined) return step;
     const { member, fence } = this.#running;
     const reason = fence.update(step, hosts, this.#options.clock.monotonicMs());

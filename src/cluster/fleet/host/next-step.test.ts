@@ -57,19 +57,21 @@ test("an agent's step: a removal → counts only from a side that has the member
 test("an agent's step: a quarantined member is removed → its own repair stops it", () => {
   const leader = voter("a", LATE, { leader: "a", members: rows("abd"), removed: ["c"] });
   const kindIf = (isQuarantined: boolean): string =>
-    dataStep([voter("c", LATE), leader], isQuarantined).kind;
+    dataStep([voter("c", LATE), leader], isQuarantined ? urlsOf("a") : undefined).kind;
   assert.deepEqual([kindIf(false), kindIf(true)], ["stop-removed", "none"]);
 });
 
 test("an agent's step: a quarantined member is removed, and all its peers have moved → it is stopped", () => {
   const leader = voter("a", LATE, { leader: "a", members: rows("abd"), removed: ["c"] });
   const moved = { ...leader, peerUrls: urlsOf("x") };
-  assert.equal(dataStep([voter("c", EARLY), moved], true).kind, "stop-removed");
+  assert.equal(dataStep([voter("c", EARLY), moved], urlsOf("a")).kind, "stop-removed");
 });
 
-test("an agent's step: a member in repair lists no peers → its repair goes on", () => {
+test("an agent's step: a member in repair has no store → its repair goes on while a peer that it dials runs", () => {
   const remover = voter("b", LATE, { leader: "b", members: rows("b"), removed: ["c"] });
-  assert.equal(dataStep([voter("c", EARLY, { members: [] }), remover], true).kind, "none");
+  const kindIf = (dialed: string): string =>
+    dataStep([voter("c", EARLY, { members: [] }), remover], urlsOf(dialed)).kind;
+  assert.deepEqual([kindIf("b"), kindIf("x")], ["none", "stop-removed"]);
 });
 
 test("an agent's step: the removal was rolled back → leaves for a leader that has its writes", () => {
