@@ -18,6 +18,7 @@ import {
   recordAfterDisaster,
   settled,
   type HostRun,
+  type Restart,
   UNKNOWN_BOOT,
 } from "../record.ts";
 import type { HostReport } from "../report.ts";
@@ -183,6 +184,11 @@ test("plan: a restart began while a host's member had its old address → the ho
   const { current, pending } = planOf(moved, before).changes!.restart!;
   assert.deepEqual([current?.name, current?.peerUrl, pending], ["b", undefined, []]);
   assert.equal(planOf(before).text, "all hosts have restarted");
+  const reused = { ...before, peerUrl: urlsOf("c")[0] };
+  assert.equal(planOf(reused).text, "all hosts have restarted");
+  const standbys = [{ host, name, peerUrls: urlsOf("x") }];
+  const restart: Restart = { state: "running", pending: [before] };
+  assert.equal(plan(view("a b c", { restart, standbys }), 0).text, "all hosts have restarted");
 });
 
 test("plan: a voter was silent when a restart began, and returns with a clone → the voter restarts", () => {
@@ -193,6 +199,28 @@ test("plan: a voter was silent when a restart began, and returns with a clone �
     const { current } = (plan({ ...cloned, hosts }, 0) as PlanStep).changes!.restart!;
     assert.equal(current?.peerUrl, urlsOf("b")[0]);
   }
+});
+
+function restartOfB(begun: FleetView): Restart {
+  const { restart } = planCommand({ kind: "restart", cancel: false }, begun).changes!;
+  return { ...restart!, pending: restart!.pending.filter(({ name }) => name === "b") };
+}
+
+test("plan: a host restarts while its clone is silent → the clone's return does not count for it", () => {
+  const restart = restartOfB(view("a c d b::standby e::standby,clone"));
+  const { changes } = plan(view("a c d b::standby", { restart }), 0) as PlanStep;
+  const { text } = plan(view("a c d e::standby,clone", { restart: changes!.restart }), 0);
+  assert.equal(text, "waiting for b to restart and catch up");
+});
+
+test("plan: a host stays silent beside its clone → the restart names it, and spares the clone", () => {
+  const except = "all hosts have restarted, except b, which did not respond";
+  const standbys = [{ host: "b", name: "b", peerUrls: urlsOf("b") }];
+  const restart = restartOfB(view("a b::down c e::standby,clone"));
+  assert.equal(plan(view("a c d e::standby,clone", { restart, standbys }), 0).text, except);
+  const [withReplica, voterZones] = ["a:x c:x d:x b:y:learner,down", ["x"]];
+  const record = { voterZones, restart: restartOfB(view(withReplica, { voterZones })) };
+  assert.equal(plan(view(`${withReplica} e:x:standby,clone`, record), 0).text, except);
 });
 
 test("plan: a learner does not respond → it is not said to be catching up", () => {

@@ -46,16 +46,32 @@ function bootOf(run: HostRun, view: FleetView): string {
   return run.boot === UNKNOWN_BOOT ? (hostOf(run, view)?.boot ?? run.boot) : run.boot;
 }
 
-/** Of a host and its clones, the one that runs a member counts first. */
+/** Of a host and its clones, the one that has a member counts first, even if it is silent. */
 function hostOf(run: HostRun, { hosts, members }: FleetView): HostReport | undefined {
-  const matches = hosts.filter((host) => isRunOn(run, host));
+  const silent = members.find(({ hostId, agent }) => hostId === run.host && agent === undefined);
+  const peerUrl = run.peerUrl ?? silent?.peerUrls[0];
+  const matches = hosts.filter((host) => isRunOn({ ...run, peerUrl }, host));
   return matches.find((host) => members.some(({ agent }) => agent === host)) ?? matches[0];
 }
 
-/** Whether the run stands for a silent host at an address that the fleet no longer uses. */
-function hasMoved({ boot, peerUrl }: HostRun, view: FleetView): boolean {
-  if (boot !== UNKNOWN_BOOT || peerUrl === undefined) return false;
-  return ![...view.members, ...missingStandbys(view)].some((one) => one.peerUrls.includes(peerUrl));
+/** Whether the run stands for a silent host at an address that the host no longer has. */
+function hasMoved(run: HostRun, view: FleetView): boolean {
+  if (run.boot !== UNKNOWN_BOOT || run.peerUrl === undefined || hostOf(run, view)) return false;
+  const placed = view.members.filter(({ hostId }) => hostId === run.host);
+  // A standby's record can be outdated once the host has a member.
+  const standbys = (view.record.standbys ?? []).filter(({ host }) => host === run.host);
+  const places: readonly { peerUrls: readonly string[] }[] = placed.length > 0 ? placed : standbys;
+  return !places.some(({ peerUrls }) => isRunOn(run, { id: run.host, peerUrls }));
+}
+
+/** A host that moved as the restart began was taken for its own clone. This makes it one run. */
+function withoutMoved(pending: readonly HostRun[], view: FleetView): HostRun[] {
+  const moved = pending.filter((run) => hasMoved(run, view));
+  return pending
+    .filter((run) => !moved.includes(run))
+    .map((run) =>
+      moved.some(({ host }) => host === run.host) ? { ...run, peerUrl: undefined } : run,
+    );
 }
 
 /**
@@ -119,8 +135,9 @@ export function nextRestart(view: FleetView): FleetPlan | undefined {
   };
   // Skip hosts that have restarted since the command: they run the installed version. A silent
   // standby or replica is not awaited, but gets its turn if it responds before the end.
-  const silent = restart.pending.filter((run) => !hostOf(run, view) && !hasMoved(run, view));
-  const [current, ...due] = restart.pending
+  const runs = withoutMoved(restart.pending, view);
+  const silent = runs.filter((run) => !hostOf(run, view));
+  const [current, ...due] = runs
     .map((run) => ({ ...run, boot: bootOf(run, view) }))
     .filter((run) => reportOf(run) !== undefined)
     .sort((a, b) => rank(a) - rank(b));
@@ -147,8 +164,8 @@ export function nextRestart(view: FleetView): FleetPlan | undefined {
     return step(text, { kind: "transfer", id: successor.id });
   }
   const hasClone =
-    view.hosts.some(({ id, boot }) => id === current.host && boot !== current.boot) ||
-    silent.some(({ host }) => host === current.host);
+    current.peerUrl !== undefined ||
+    view.hosts.some(({ id, boot }) => id === current.host && boot !== current.boot);
   const run = { ...current, peerUrl: hasClone ? reportOf(current)?.peerUrls[0] : undefined };
   const pending = [...due, ...silent];
   return step(`restart ${run.name}`, undefined, { restart: { ...restart, pending, current: run } });
