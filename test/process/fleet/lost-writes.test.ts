@@ -5,6 +5,7 @@ import { globSync } from "node:fs";
 import { test } from "node:test";
 import { connect } from "#client";
 import { prove } from "../../support/fixtures/proof.ts";
+import { untilOffered } from "../../support/harness/disaster.ts";
 import { Operator, quoted } from "../../support/harness/operator.ts";
 import { commandsUnder } from "../../support/harness/pages.ts";
 import { poll, temporaryDirectory } from "../../support/harness/process.ts";
@@ -77,10 +78,14 @@ test("utl diff: after a disaster in a fleet → tells lost writes from later one
     says: /h1 \(recovered .*served only by h1.*keeping h1 loses 5 writes, and keeping h2, h3 loses 4 writes/,
     async remedy(text) {
       assert.deepEqual(globSync(`${fleet.directory}/*/member.quarantine-*`), []);
+      const loss = /h2 is at revision \d+, with 5 writes that h1 lacks/;
+      // What the host reports changes until its agent has stopped the member and read its log.
+      await plain.server.says(/holds 5 writes that h1 lacks/);
+      await untilOffered(survivor.directory, loss);
       const kept = await shell.run(
         `${quoted(text, "holdfast disaster")} ${survivor.directory} --yes`,
       );
-      assert.match(kept.stdout, /h2 is at revision \d+, with 5 writes that h1 lacks/, kept.stderr);
+      assert.match(kept.stdout, loss, kept.stderr);
     },
   });
   for (const host of [plain, split]) {
