@@ -1,5 +1,6 @@
 /** The documented remedy for NOSPACE: delete, compact to the current revision, and disarm. */
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { prove } from "../../support/fixtures/proof.ts";
 import { METHODS, type TestClient } from "../../support/harness/client.ts";
@@ -77,6 +78,23 @@ test("NOSPACE: the compaction takes longer than ctl's default timeout → the re
   await fill(member.client);
   await member.client.must(METHODS.deleteRange, junk);
   await prove(new Operator([member]), "quota-exceeded", {});
+});
+
+test("NOSPACE: compacted and disarmed through one member → a write to another does not raise it again", async (t) => {
+  // The members commit only when a compaction makes them.
+  const flags = ["--quota-backend-bytes=8000000", "--backend-batch-interval=1h"];
+  const cluster = await ProcessCluster.start("holdfast", { members: 2, flags });
+  t.after(() => cluster.dispose());
+  const [first, second] = [cluster.member(0), cluster.member(1)];
+  const put = () => second.client.call(METHODS.put, { key, value: randomBytes(500_000) });
+  await poll("the quota is used up", async () => !(await put()).ok);
+  const alarms = async () => (await first.client.must(METHODS.alarm, {})).alarms;
+  await poll("the alarm", async () => (await alarms()).length > 0);
+  const { header } = await second.client.must(METHODS.deleteRange, { key });
+  await first.client.must(METHODS.compact, { revision: header!.revision, physical: true });
+  assert.equal((await ctl([`--endpoints=${first.address}`, "alarm", "disarm"])).code, 0);
+  await poll("a put succeeds", async () => (await put()).ok);
+  assert.deepEqual(await alarms(), []);
 });
 
 test("compaction --physical: without a quorum → fails at the default timeout", {

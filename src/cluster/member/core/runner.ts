@@ -103,7 +103,10 @@ export class Runner {
       failed: (error) => stateRepair.repairOrFail(error),
     });
     state.onReplaced((replacement) => this.#storeReplaced(replacement));
-    proposer.onQuotaExceeded = (quotaBytes, inUseBytes) => alarms.noSpace(quotaBytes, inUseBytes);
+    proposer.onQuotaExceeded = (quotaBytes, inUseBytes) => {
+      // A slow member must not raise the alarm again after an operator has compacted and disarmed.
+      if (!state.current.compactionWorker.isFreeingSpace) alarms.noSpace(quotaBytes, inUseBytes);
+    };
     stateRepair.onResync = (id) => snapshots.resync(id);
     stateRepair.onResumed = () => loop.storeCaughtUp();
     cluster.onRemoved = () => {

@@ -72,6 +72,16 @@ test("CompactionWorker: finished resolves only after the last step (CP-02)", asy
   assert.equal(seen.left, 0);
 });
 
+test("CompactionWorker: is freeing space until its last deletes are committed", async () => {
+  const { time, commits, compactionWorker } = setUp(1);
+  assert.equal(compactionWorker.isFreeingSpace, true);
+  time.advance(10);
+  assert.deepEqual([commits.length, compactionWorker.isFreeingSpace], [1, true]);
+  commits[0]();
+  await Promise.resolve();
+  assert.equal(compactionWorker.isFreeingSpace, false);
+});
+
 test("CompactionWorker: a failed step is reported and stops the worker", () => {
   const { time, seen, store } = setUp(2);
   store.compactStep = () => {

@@ -56,11 +56,18 @@ export class CompactionWorker {
   #isBehind = false;
   #timer: Timer | undefined;
   #waiters: (() => void)[] = [];
+  /** How many finished compactions wait for the commit of their last deletes. */
+  #uncommitted = 0;
   #isClosed = false;
 
   constructor(options: CompactionWorkerOptions) {
     this.#options = options;
     this.wake();
+  }
+
+  /** Whether a compaction may still free space that the store's size counts as in use. */
+  get isFreeingSpace(): boolean {
+    return this.#options.store.isCompacting || this.#uncommitted > 0;
   }
 
   /** Called after a compaction was applied. */
@@ -114,7 +121,11 @@ export class CompactionWorker {
     const { indexSteps, droppedRecords, waitSteps } = store.stats;
     if (indexSteps > before.indexSteps) this.indexPauseMs.observe(pauseMs);
     if (droppedRecords > before.droppedRecords) this.deletePauseMs.observe(pauseMs);
-    if (!store.isCompacting) this.#options.onFinished();
+    if (!store.isCompacting) {
+      this.#options.onFinished();
+      this.#uncommitted += 1;
+      void this.#options.flush().then(() => (this.#uncommitted -= 1));
+    }
     const step = { blockedMs: pauseMs, hasWaited: waitSteps > before.waitSteps };
     if (!store.isCompacting || !this.#isCommitDue()) return this.#continue(step);
     // The next step waits for the commit, so that deletes never pile up behind a slow disk.

@@ -108,8 +108,8 @@ function unfitnessOf({ state, repair, proposer, clock }: Core): string | undefin
  * propose, so nothing else limits the writes that arrive through them.
  */
 function enforceQuota({ state, alarms }: Core, nowMs: number): void {
-  const { quota, backend, store } = state.current;
+  const { quota, backend, compactionWorker } = state.current;
   // Wait for a running compaction, which may free enough space.
-  if (!store.isCompacting && !quota.admits(1, nowMs))
+  if (!compactionWorker.isFreeingSpace && !quota.admits(1, nowMs))
     alarms.noSpace(quota.limitBytes, backend.sizeBytes().inUse);
 }
