@@ -191,6 +191,8 @@ do {
     console.log(
       `Seed ${seed} fails the check "${outcome.failure.check}": ${commandOf(outcome.plan)}`,
     );
+    // Reducing the plan can take half an hour.
+    console.log(outcome.failure.detail);
     failedRows.add(rowOf(outcome.plan.steps.at(-1) ?? plan.steps[0]!));
     const reduced = await reduce(outcome, runsMax);
     console.log(`\n${reportOf(reduced)}\n`);
