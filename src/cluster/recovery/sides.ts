@@ -72,9 +72,6 @@ const Service = { WAITS_BY_OLD_RULES: 0, WAITS: 1, STARTS: 2, SERVES: 3 } as con
  * verdict is taken as it is, so that two sides never wait for each other.
  */
 function serviceOf({ head, hosts }: Side): number {
-  // A follower may have fenced itself before it had the report of its leader.
-  if (hosts.some((host) => isLeader(host) && host.member?.isIncumbent === true))
-    return Service.SERVES;
   const isOld = head.member?.isIncumbent === undefined;
   if (hosts.some(({ member }) => member?.isFenced === true))
     return isOld ? Service.WAITS_BY_OLD_RULES : Service.WAITS;

@@ -67,11 +67,6 @@ test("verdictOn: only a follower of the side that serves is in reach → the new
   assert.equal(verdictOn([A, B, follower]).kind, "fence");
 });
 
-test("verdictOn: a follower saw the other side before its own leader → its fence does not spread", () => {
-  assert.equal(verdictOn([B, serving(UNUSED)]).kind, "fence");
-  assert.equal(fenced(serving(A), asFenced(B), serving(UNUSED)), "c");
-});
-
 test("verdictOn: a restore has discarded the writes of backups → it is no choice against a running side", () => {
   assert.equal(fenced(serving(A), B, { ...UNUSED, lineage: chosenOver(EARLY, LATE) }), "c");
 });
