@@ -14,9 +14,10 @@ export const WATCH: readonly Mutant[] = [
       {
         file: HUB,
         search: `    const revision = this.#live.deliveredRevision;
-    if (stream.behind.length > 0 || stream.isBlocked) return false;
+    if (stream.behind.length > 0 || stream.isBlocked || this.#isPaused()) return false;
     if (revision < stream.progressTarget || revision < stream.sentRevision) return false;`,
-        replace: "    const revision = this.#store.currentRevision;",
+        replace: `    const revision = this.#store.currentRevision;
+    if (this.#isPaused()) return false;`,
       },
     ],
     trial: { kind: "simulate", traffic: { slowness: 0.4 } },
