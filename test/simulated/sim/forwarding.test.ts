@@ -48,8 +48,8 @@ for (const kind of ["hungDisk", "cutLeaderLink"] as const) {
 }
 
 test("sim: a member is repaired → its calls are forwarded", async () => {
-  // This fault does nothing before the first election has ended.
-  const { observations } = (await run(fault("wrongValue", 2_000))).figures;
+  // This fault does nothing before the first election has ended, and at some later moments.
+  const { observations } = (await run(fault("wrongValue", 2_200))).figures;
   assert.equal(observations.storesReplaced, 1);
   assert.ok(observations.forwardedCalls > 0);
 });
