@@ -67,6 +67,12 @@ test("verdictOn: only a follower of the side that serves is in reach → the new
   assert.equal(verdictOn([A, B, follower]).kind, "fence");
 });
 
+/** Reproduces an entry of docs/known-issues.md: only c should be fenced. */
+test("verdictOn: a follower sees the other side before its own leader → its fence spreads to its side", () => {
+  assert.equal(verdictOn([B, serving(UNUSED)]).kind, "fence");
+  assert.equal(fenced(serving(A), asFenced(B), serving(UNUSED)), "ab");
+});
+
 test("verdictOn: a restore has discarded the writes of backups → it is no choice against a running side", () => {
   assert.equal(fenced(serving(A), B, { ...UNUSED, lineage: chosenOver(EARLY, LATE) }), "c");
 });
