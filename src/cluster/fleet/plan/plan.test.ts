@@ -191,20 +191,18 @@ test("plan: a restart began while a host's member had its old address → the ho
   assert.equal(plan(view("a b c", { restart, standbys }), 0).text, "all hosts have restarted");
 });
 
+function restartOfB(begun: FleetView): Restart {
+  const { restart } = planCommand({ kind: "restart", cancel: false }, begun).changes!;
+  return { ...restart!, pending: restart!.pending.filter(({ name }) => name === "b") };
+}
+
 test("plan: a voter was silent when a restart began, and returns with a clone → the voter restarts", () => {
-  const { restart } = planCommand({ kind: "restart", cancel: false }, view("a b::down c")).changes!;
-  const pending = restart!.pending.filter(({ name }) => name === "b");
-  const cloned = view("a b c e::standby,clone", { restart: { state: "running", pending } });
+  const cloned = view("a b c e::standby,clone", { restart: restartOfB(view("a b::down c")) });
   for (const hosts of [cloned.hosts, cloned.hosts.toReversed()]) {
     const { current } = (plan({ ...cloned, hosts }, 0) as PlanStep).changes!.restart!;
     assert.equal(current?.peerUrl, urlsOf("b")[0]);
   }
 });
-
-function restartOfB(begun: FleetView): Restart {
-  const { restart } = planCommand({ kind: "restart", cancel: false }, begun).changes!;
-  return { ...restart!, pending: restart!.pending.filter(({ name }) => name === "b") };
-}
 
 test("plan: a host restarts while its clone is silent → the clone's return does not count for it", () => {
   const restart = restartOfB(view("a c d b::standby e::standby,clone"));

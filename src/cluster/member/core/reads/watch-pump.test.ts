@@ -45,17 +45,21 @@ test("WatchPump: progress notifications are jittered by up to a tenth of the int
   assert.deepEqual(told(1 + INTERVAL_MS * 1.05), [0, 1]);
 });
 
-test("WatchPump: a short progress interval → the first notification comes after one, without a tick (WA-12)", () => {
-  const time = new ManualTime();
-  const pump = new WatchPump({
+function shortIntervalPump(time: ManualTime, isPaused: () => boolean): WatchPump {
+  return new WatchPump({
     state: { current: { store: new ModelStore() } },
-    isPaused: () => false,
+    isPaused,
     progressIntervalMs: 100,
     fragmentBytesMax: 1_000_000,
     ...{ clock: time, timers: time, scheduler: new Scheduler(time, time) },
     entropy: { bytes: () => Buffer.alloc(2) },
     onBroken: assert.fail,
   });
+}
+
+test("WatchPump: a short progress interval → the first notification comes after one, without a tick (WA-12)", () => {
+  const time = new ManualTime();
+  const pump = shortIntervalPump(time, () => false);
   const sink = new WatchRecorder();
   pump.openStream(sink).create(watchOf({ progressNotify: true }));
   time.advance(99);
@@ -71,15 +75,7 @@ test("WatchPump: a short progress interval → the first notification comes afte
 test("WatchPump: the member is quarantined → no progress is reported until that ends", () => {
   const time = new ManualTime();
   let isQuarantined = false;
-  const pump = new WatchPump({
-    state: { current: { store: new ModelStore() } },
-    isPaused: () => isQuarantined,
-    progressIntervalMs: 100,
-    fragmentBytesMax: 1_000_000,
-    ...{ clock: time, timers: time, scheduler: new Scheduler(time, time) },
-    entropy: { bytes: () => Buffer.alloc(2) },
-    onBroken: assert.fail,
-  });
+  const pump = shortIntervalPump(time, () => isQuarantined);
   const sink = new WatchRecorder();
   const stream = pump.openStream(sink);
   stream.create(watchOf({ progressNotify: true }));
