@@ -81,7 +81,7 @@ test("NOSPACE: the compaction takes longer than ctl's default timeout → the re
 });
 
 test("NOSPACE: compacted and disarmed through one member → a write to another does not raise it again", async (t) => {
-  // The members commit only when a compaction makes them.
+  // The members commit only when an alarm or a compaction makes them.
   const flags = ["--quota-backend-bytes=8000000", "--backend-batch-interval=1h"];
   const cluster = await ProcessCluster.start("holdfast", { members: 2, flags });
   t.after(() => cluster.dispose());
@@ -95,6 +95,22 @@ test("NOSPACE: compacted and disarmed through one member → a write to another 
   assert.equal((await ctl([`--endpoints=${first.address}`, "alarm", "disarm"])).code, 0);
   await poll("a put succeeds", async () => (await put()).ok);
   assert.deepEqual(await alarms(), []);
+});
+
+// Regression: until the next periodic commit, health said that the quota was far from used up.
+test("NOSPACE: the alarm is raised → every member reports a size that explains it", async (t) => {
+  const flags = ["--quota-backend-bytes=8000000", "--backend-batch-interval=1h"];
+  const cluster = await ProcessCluster.start("holdfast", { members: 2, flags });
+  t.after(() => cluster.dispose());
+  const members = [cluster.member(0), cluster.member(1)];
+  const put = () => members[0].client.call(METHODS.put, { key, value: randomBytes(200_000) });
+  await poll("the quota is used up", async () => !(await put()).ok);
+  for (const { client } of members) {
+    await poll("the size is near the quota", async () => {
+      const { dbSizeInUse } = await client.must(METHODS.status, {});
+      return dbSizeInUse > 7_500_000;
+    });
+  }
 });
 
 test("compaction --physical: without a quorum → fails at the default timeout", {

@@ -9,7 +9,7 @@ import type { Consistency } from "#integrity";
 import type { Clock, Logger, Timers } from "#io";
 import type { RevisionChanges } from "#mvcc";
 import { NONE } from "#raft";
-import type { Entry, RaftRequest } from "#wire";
+import { AlarmAction, AlarmType, type Entry, type RaftRequest } from "#wire";
 import type { ChangeObserver } from "./common/change-observer.ts";
 import type { Negotiation } from "./cluster/negotiation.ts";
 import type { ClusterService } from "./cluster/cluster-service.ts";
@@ -158,6 +158,10 @@ export class EntryApplier implements Applier {
     else if (operation.kind === "alarm") {
       if (proposer.isOfEarlierRun(header)) repair.files.recheckSpaceAlarm();
       else alarms.applied(operation.alarm);
+      // The reported size counts only committed changes, and it must explain the alarm at once.
+      const { action, alarm } = operation.alarm;
+      if (action === AlarmAction.ACTIVATE && alarm === AlarmType.NOSPACE)
+        void state.current.pacer.flush();
     }
     listeners.get(operation.kind)?.(request);
   }

@@ -121,7 +121,7 @@ export class Proposer {
     if (cost > 0) {
       const { quota, backend } = state.current;
       if (this.replicas?.includesSelf !== true && !quota.admits(cost, nowMs)) {
-        this.onQuotaExceeded?.(quota.limitBytes, backend.sizeBytes().inUse);
+        this.onQuotaExceeded?.(quota.limitBytes, backend.sizeBytes().inUse + backend.overlayBytes);
         return this.#refuse(waiter, errors.NoSpace);
       }
       const refusal = this.memoryLimit?.refusalOf(cost);

@@ -111,5 +111,5 @@ function enforceQuota({ state, alarms }: Core, nowMs: number): void {
   const { quota, backend, compactionWorker } = state.current;
   // Wait for a running compaction, which may free enough space.
   if (!compactionWorker.isFreeingSpace && !quota.admits(1, nowMs))
-    alarms.noSpace(quota.limitBytes, backend.sizeBytes().inUse);
+    alarms.noSpace(quota.limitBytes, backend.sizeBytes().inUse + backend.overlayBytes);
 }
