@@ -138,8 +138,10 @@ export class Agent {
     const { timers, settings } = this.#options;
     await this.#exclusively(async () => {
       await this.#memory.open();
-      await this.#readDirectory();
+      this.#stored = await this.#storage.storedMember();
+      // Peers vote for this host once it reports that it is empty, and know it by this address.
       await this.#memory.rememberIdentity(this.#stored);
+      await this.#readDirectory();
       for (const url of this.#memory.state.peerUrls) this.directory.learn(url, true);
       // Poll before the member starts: its cluster may have been replaced while the host was down.
       await this.#poll();
