@@ -103,10 +103,7 @@ export class Runner {
       failed: (error) => stateRepair.repairOrFail(error),
     });
     state.onReplaced((replacement) => this.#storeReplaced(replacement));
-    proposer.onQuotaExceeded = (quotaBytes, inUseBytes) => {
-      // A slow member must not raise the alarm again after an operator has compacted and disarmed.
-      if (!state.current.compactionWorker.isFreeingSpace) alarms.noSpace(quotaBytes, inUseBytes);
-    };
+    proposer.onQuotaExceeded = () => alarms.noSpace();
     stateRepair.onResync = (id) => snapshots.resync(id);
     stateRepair.onResumed = () => loop.storeCaughtUp();
     cluster.onRemoved = () => {

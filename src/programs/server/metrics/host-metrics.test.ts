@@ -44,7 +44,7 @@ async function memberAtRest(): Promise<Member> {
   recovered.eventLog.counts.set("damage", 1).set("room", 2);
   cluster.changes.promotionFailures.set("MemberLearnerNotReady", 2);
   cluster.leadership.changes = 3;
-  alarms.noSpace(1, 1);
+  alarms.noSpace();
   // Free disk space is checked every few seconds.
   await service.pass(10_000);
   return member;

@@ -19,37 +19,49 @@ function setUp() {
     },
     list: () => alarms.rows,
   };
+  const backend = { overlayBytes: 10, sizeBytes: () => ({ total: 90, inUse: 90 }) };
+  const compactionWorker = { isFreeingSpace: false };
   const raiser = new AlarmRaiser({
     id: 1n,
-    state: { current: { alarmSet } },
+    state: { current: { alarmSet, backend, compactionWorker, quota: { limitBytes: 100 } } },
     proposer: { propose: (operation, waiter) => void proposed.push({ operation, waiter }) },
     logger,
   });
-  return { proposed, lines, alarms, raiser };
+  return { proposed, lines, alarms, compactionWorker, raiser };
 }
 
 test("AlarmRaiser: an exceeded quota proposes and logs NOSPACE once (QU-02)", () => {
   const { proposed, lines, alarms, raiser } = setUp();
-  raiser.noSpace(100, 90);
-  raiser.noSpace(100, 90);
+  raiser.noSpace();
+  raiser.noSpace();
   assert.equal(proposed.length, 1);
   assert.equal(lines.length, 1);
   const alarm = { action: AlarmAction.ACTIVATE, memberId: 1n, alarm: AlarmType.NOSPACE };
   assert.deepEqual(proposed[0]?.operation, { kind: "alarm", alarm });
   alarms.isCapped = true;
   proposed[0]?.waiter.done({ kind: "leaseCheckpoint" });
-  raiser.noSpace(100, 90);
+  raiser.noSpace();
   assert.equal(proposed.length, 1, "it is raised");
   alarms.isCapped = false;
-  raiser.noSpace(100, 90);
+  raiser.noSpace();
   assert.equal(proposed.length, 2, "it was disarmed, and is raised again");
+});
+
+test("AlarmRaiser: an exceeded quota raises NOSPACE only after a running compaction", () => {
+  const { proposed, compactionWorker, raiser } = setUp();
+  compactionWorker.isFreeingSpace = true;
+  raiser.noSpace();
+  assert.equal(proposed.length, 0);
+  compactionWorker.isFreeingSpace = false;
+  raiser.noSpace();
+  assert.equal(proposed.length, 1);
 });
 
 test("AlarmRaiser: a failed proposal is repeated at the next trigger", () => {
   const { proposed, raiser } = setUp();
-  raiser.noSpace(100, 90);
+  raiser.noSpace();
   proposed[0]?.waiter.refused(errors.Timeout);
-  raiser.noSpace(100, 90);
+  raiser.noSpace();
   assert.equal(proposed.length, 2);
 });
 
@@ -58,7 +70,7 @@ test("AlarmRaiser: corruption raises this member's CORRUPT, even if another memb
   alarms.rows.push({ memberId: 2n, alarm: AlarmType.CORRUPT });
   raiser.damaged(new Error("bad checksum"));
   raiser.damaged(new Error("bad checksum"));
-  raiser.noSpace(100, 90);
+  raiser.noSpace();
   const raised = proposed.map(({ operation }) => operation.kind === "alarm" && operation.alarm);
   assert.deepEqual(
     raised.map((alarm) => alarm !== false && alarm.alarm),
@@ -90,7 +102,7 @@ test("AlarmRaiser: a NOSPACE in flight when disk space returns is awaited, then 
 test("AlarmRaiser: free disk space does not clear a NOSPACE raised by the quota (QU-02)", () => {
   const { proposed, alarms, raiser } = setUp();
   assert.equal(raiser.diskRecovered(), true);
-  raiser.noSpace(100, 90);
+  raiser.noSpace();
   assert.equal(raiser.diskRecovered(), true);
   alarms.rows = [{ memberId: 1n, alarm: AlarmType.NOSPACE }];
   proposed[0]?.waiter.done({ kind: "leaseCheckpoint" });
@@ -119,7 +131,7 @@ test("AlarmRaiser: NOSPACE for a full disk can switch between member-scoped and 
     return raised();
   });
   assert.deepEqual(looks, [["cleared", true], "nothing", false, "nothing", ["cleared", true]]);
-  raiser.noSpace(100, 90);
+  raiser.noSpace();
   assert.equal(raised(), false);
   raiser.diskLow(true);
   assert.equal(raised(), "nothing");

@@ -1,12 +1,20 @@
 /** Raises and clears alarms through the log, with one proposal in flight for each alarm. */
 import { type AlarmSet, isSuccessor } from "#alarm";
+import type { Backend } from "#backend";
 import type { LogFields, Logger } from "#io";
 import { AlarmAction, type AlarmMember, type AlarmRequest, AlarmType } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 
 export interface AlarmRaiserOptions {
   readonly id: bigint;
-  readonly state: { readonly current: { readonly alarmSet: Pick<AlarmSet, "isCapped" | "list"> } };
+  readonly state: {
+    readonly current: {
+      readonly alarmSet: Pick<AlarmSet, "isCapped" | "list">;
+      readonly backend: Pick<Backend, "overlayBytes" | "sizeBytes">;
+      readonly compactionWorker: { readonly isFreeingSpace: boolean };
+      readonly quota: { readonly limitBytes: number };
+    };
+  };
   readonly proposer: Pick<Proposer, "propose">;
   readonly logger: Logger;
 }
@@ -27,10 +35,14 @@ export class AlarmRaiser {
     this.#options = options;
   }
 
-  noSpace(quotaBytes: number, inUseBytes: number): void {
+  /** Raises NOSPACE because the store is over its quota, unless a compaction is running. */
+  noSpace(): void {
+    const { backend, compactionWorker, quota } = this.#options.state.current;
+    // A slow member must not raise the alarm again after an operator has compacted and disarmed.
+    if (compactionWorker.isFreeingSpace) return;
     this.#usedUp("the space quota is used up", {
-      "quota-size-bytes": quotaBytes,
-      "in-use-bytes": inUseBytes,
+      "quota-size-bytes": quota.limitBytes,
+      "in-use-bytes": backend.sizeBytes().inUse + backend.overlayBytes,
     });
   }
 

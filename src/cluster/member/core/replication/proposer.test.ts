@@ -30,7 +30,7 @@ function setUp() {
   const backend = new MemoryBackend();
   const quota = new BackendQuota(backend, 0);
   quota.admits = () => !world.isFull;
-  const current = { quota, backend, hasLeaseCapacity: true };
+  const current = { quota, hasLeaseCapacity: true };
   const proposer = new Proposer({
     id: ID,
     wallMs: WALL_MS,

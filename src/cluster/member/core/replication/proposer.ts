@@ -34,7 +34,7 @@ export interface ProposerOptions {
    */
   readonly wallMs: number;
   readonly requestBytesMax: number;
-  readonly state: CurrentState<"quota" | "backend" | "hasLeaseCapacity">;
+  readonly state: CurrentState<"quota" | "hasLeaseCapacity">;
   readonly hasClusterVersion: () => boolean;
   readonly driver: Pick<Driver, "proposals" | "wake" | "wakeFor">;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
@@ -70,7 +70,7 @@ export class Proposer {
   /** The number of proposals that were rejected before reaching Raft, or that timed out. */
   failed = 0;
   observer: ChangeObserver | undefined;
-  onQuotaExceeded: ((quotaBytes: number, inUseBytes: number) => void) | undefined;
+  onQuotaExceeded: (() => void) | undefined;
   memoryLimit: MemoryLimit | undefined;
   /**
    * Whether this member is a replica. A replica must store whatever the voters accept, so it does
@@ -119,9 +119,9 @@ export class Proposer {
     if (lifecycle.isStopped) return this.#refuse(waiter, errors.Stopped);
     const cost = costOfOperation(operation);
     if (cost > 0) {
-      const { quota, backend } = state.current;
+      const { quota } = state.current;
       if (this.replicas?.includesSelf !== true && !quota.admits(cost, nowMs)) {
-        this.onQuotaExceeded?.(quota.limitBytes, backend.sizeBytes().inUse + backend.overlayBytes);
+        this.onQuotaExceeded?.();
         return this.#refuse(waiter, errors.NoSpace);
       }
       const refusal = this.memoryLimit?.refusalOf(cost);

@@ -108,8 +108,5 @@ function unfitnessOf({ state, repair, proposer, clock }: Core): string | undefin
  * propose, so nothing else limits the writes that arrive through them.
  */
 function enforceQuota({ state, alarms }: Core, nowMs: number): void {
-  const { quota, backend, compactionWorker } = state.current;
-  // Wait for a running compaction, which may free enough space.
-  if (!compactionWorker.isFreeingSpace && !quota.admits(1, nowMs))
-    alarms.noSpace(quota.limitBytes, backend.sizeBytes().inUse + backend.overlayBytes);
+  if (!state.current.quota.admits(1, nowMs)) alarms.noSpace();
 }
