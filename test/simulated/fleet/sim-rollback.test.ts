@@ -3,30 +3,21 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sleep } from "#io";
 import { prove } from "../../support/fixtures/proof.ts";
-import { SimulatedCluster } from "../cluster/harness.ts";
 import { observe } from "../cluster/observer.ts";
-import { SimulatedHost, type World } from "./sim-host.ts";
+import type { SimulatedHost } from "./sim-host.ts";
 import { Operator } from "./sim-operator.ts";
+import { startThreeHosts } from "./sim-three-hosts.ts";
 
 /** Two hosts run on old disks. The third is down, and has the only copy of the key "old". */
 async function rolledBack() {
-  const settings = { heartbeatMs: 200, logSegmentBytes: 65_536 };
-  const cluster = new SimulatedCluster({ seed: 2, size: 0, diskDelayMaxMs: 0, settings });
-  const hosts: SimulatedHost[] = [];
-  const world: World = {
-    ...{ cluster, hosts, settings: { size: 3, bootstrapExpect: 3, deadAfterMs: 600_000 } },
-    srvRecords: () => hosts.flatMap(({ node }) => node.peerUrls),
-    canReach: () => true,
-    breach: (text) => cluster.invariants.breaches.push(text),
-  };
+  const world = startThreeHosts(2);
+  const { cluster, hosts } = world;
   const restart = async (some: readonly SimulatedHost[], ms = 4_000): Promise<void> => {
     for (const host of some) host.crash();
     for (const host of some) host.start();
     await cluster.run(ms);
   };
-  hosts.push(...["h1", "h2", "h3"].map((name) => new SimulatedHost(world, name, "z")));
   const [intact, ...others] = hosts;
-  for (const host of hosts) host.start();
   await cluster.run(20_000);
   await cluster.put("common", "1");
   cluster.invariants.mayFork = true;
