@@ -43,6 +43,8 @@ class Hosts {
   onAsked: (() => void) | undefined;
   /** Replaces the plain stop in a restart, to look at the cluster before and after it. */
   stop: ((member: ClusterMember) => Promise<unknown>) | undefined;
+  /** Runs after a new member is launched, before the command gets its response. */
+  onStarted: ((member: ClusterMember) => Promise<unknown>) | undefined;
   readonly #server: HttpServer;
   readonly #started: ClusterMember[] = [];
 
@@ -54,8 +56,8 @@ class Hosts {
       this.onAsked?.();
       const done =
         initialCluster === null
-          ? this.#restart(this.#memberOf(cluster(), name))
-          : this.#startEmpty(this.#memberOf(cluster(), name), initialCluster);
+          ? this.#restart(this.memberOf(cluster(), name))
+          : this.#startEmpty(this.memberOf(cluster(), name), initialCluster);
       done.then(
         () => response.end("done\n"),
         (error: unknown) => response.writeHead(500).end(String(error)),
@@ -79,7 +81,7 @@ class Hosts {
     for (const member of this.#started) await member.dispose();
   }
 
-  #memberOf(cluster: ProcessCluster, name: string): ClusterMember {
+  memberOf(cluster: ProcessCluster, name: string): ClusterMember {
     const all = [...this.#started.toReversed(), ...cluster.members];
     return all.find((one) => one.name === name) as ClusterMember;
   }
@@ -91,7 +93,8 @@ class Hosts {
   }
 
   async #startEmpty(old: ClusterMember, initialCluster: string): Promise<void> {
-    if (old.isRunning) await old.kill();
+    // The `--exec` of a killed command runs on, so the next command may ask a second time.
+    if (old.isRunning) return;
     const member = new ClusterMember("holdfast", old.name, old.place, {
       directory: join(temporaryDirectory("replaced"), "data"),
       initialCluster,
@@ -101,6 +104,7 @@ class Hosts {
     });
     this.#started.push(member);
     member.launch();
+    await this.onStarted?.(member);
   }
 }
 
@@ -280,6 +284,27 @@ describe("ctl operations on three members", { timeout: 240_000 }, () => {
     assert.equal(list.stdout.trim().split("\n").length, 3);
     const health = await run("endpoint", "health", "--cluster");
     assert.equal(health.code, 0, health.stdout + health.stderr);
+  });
+
+  test("member replace: the new member loses its data and rejoins → stops, and a rerun completes it", async (t) => {
+    const lost = hosts.memberOf(cluster, "m3");
+    const id = (await lost.id()).toString(16);
+    await lost.kill();
+    hosts.onStarted = async (member) => {
+      await member.server.says("ready to serve client requests");
+      await member.dispose();
+      member.launch();
+      await member.server.says("rejoining under a new member id");
+    };
+    t.after(() => (hosts.onStarted = undefined));
+    const command = ["member", "replace", id, "--exec", hosts.command("?cluster=%c")];
+    const stopped = await run(...command);
+    assert.match(stopped.stderr, /m3 is no longer a member; start the replacement again/);
+    const result = await run(...command);
+    assert.equal(result.code, 0, result.stderr);
+    const list = await run("member", "list");
+    assert.equal(list.stdout.match(/, started, .*, false$/gm)?.length, 3, list.stdout);
+    assert.equal(list.stdout.trim().split("\n").length, 3);
   });
 
   test("member replace: the other members are not a healthy quorum → refused", async () => {
