@@ -96,7 +96,11 @@ export class HostStorage {
   async open(): Promise<HostState> {
     await finishInterrupted(this.#place);
     const state = (await readState(this.#disk, this.#root)) ?? { peerUrls: [] };
-    if (!(await this.hasData())) return { ...state, replacedBy: undefined };
+    if (!(await this.hasData())) {
+      // Peers rely on an empty host's vote and address, which a killed agent may not have synced.
+      await this.#disk.syncDirectory(this.#root);
+      return { ...state, replacedBy: undefined };
+    }
     // Trust the member's data over agent.json: a snapshot may have been restored since.
     const known = await readPeers(this.#disk, pathsOf(this.#root));
     const cluster = known && { id: formatId(known.clusterId), incarnation: known.incarnation };
