@@ -56,6 +56,13 @@ export function decideBootstrap(
   const creating = settled.filter((host) => host.isOpening && !host.cluster && !host.stored);
   if (isRestore && creating.length > 0)
     return wait(`waiting for ${namesOf(creating)} to finish restoring the cluster from a backup`);
+  const unread = settled.find((host) => !host.isOpening && !host.cluster && !host.stored);
+  if (unread !== undefined) {
+    return wait(
+      `waiting for ${unread.name} to open its data directory; if this lasts, check its disk ` +
+        "and its log",
+    );
+  }
   if (settled.some(({ hasData }) => hasData)) {
     return wait(
       `waiting for the cluster of ${namesOf(settled)} to have a leader; if this lasts, run ` +

@@ -22,6 +22,13 @@ test("decideHost: another host restores the cluster → the wait names the resto
   assert.match(waitOf("restorable", { cluster: CLUSTER }), /to have a leader/);
 });
 
+test("decideHost: another host has not opened its data directory → the wait names its disk", () => {
+  const waitFor = (more = {}) =>
+    JSON.stringify(decideHost(host("a"), [host("r", { hasData: true, ...more })], undefined));
+  assert.match(waitFor(), /waiting for r to open its data directory; .* check its disk/);
+  assert.match(waitFor({ cluster: CLUSTER }), /the cluster of r to have a leader/);
+});
+
 test("decideHost: a WAL is left without its data → no host creates or restores a cluster", () => {
   const orphan = host("b", { bootstrapExpect: 1, orphanedWal: "/wal" });
   const waits = /a WAL is left without its data \(\/wal on b\)/;
