@@ -1,16 +1,22 @@
 /** Faults at chosen moments of a fleet's first start. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { SimulatedCluster } from "../cluster/harness.ts";
+import { SimulatedHost } from "./sim-host.ts";
 import { startThreeHosts } from "./sim-three-hosts.ts";
+
+function untilIn(cluster: SimulatedCluster) {
+  return async (what: string, isDone: () => boolean): Promise<void> => {
+    for (const endMs = cluster.nowMs + 60_000; !isDone(); await cluster.run(1))
+      assert.ok(cluster.nowMs < endMs, what);
+  };
+}
 
 // Regression: the candidate had not stored its first address, so its voters took it for a clone.
 test("bootstrap: the candidate crashes as soon as it has votes, and returns at a new address → a cluster is created", async (t) => {
   const { cluster, hosts } = startThreeHosts(1);
   t.after(() => cluster.abandon());
-  const until = async (what: string, isDone: () => boolean): Promise<void> => {
-    for (const endMs = cluster.nowMs + 60_000; !isDone(); await cluster.run(1))
-      assert.ok(cluster.nowMs < endMs, what);
-  };
+  const until = untilIn(cluster);
   const [candidate, ...voters] = hosts;
   await until("the candidate is empty", () => candidate.agent?.report().hasData === false);
   const { diskMsMax } = candidate;
@@ -21,4 +27,34 @@ test("bootstrap: the candidate crashes as soon as it has votes, and returns at a
   candidate.diskMsMax = diskMsMax;
   candidate.start();
   await until("a leader", () => cluster.leader() !== undefined);
+});
+
+test("bootstrap: the candidate creates the cluster and crashes beside a clone of its disk → no second cluster", async (t) => {
+  const world = startThreeHosts(1);
+  const { cluster } = world;
+  t.after(() => cluster.abandon());
+  const until = untilIn(cluster);
+  const [candidate, second, third] = world.hosts;
+  third.crash();
+  await until("the candidate is empty", () => candidate.agent?.report().hasData === false);
+  const clone = new SimulatedHost(world, "h4", "z");
+  (world.hosts as SimulatedHost[]).push(clone);
+  clone.hostId = candidate.hostId;
+  clone.node.putBack(candidate.node.image());
+  clone.start();
+  await cluster.run(15_000);
+  third.start();
+  await until("the cluster", () => candidate.agent?.report().member !== undefined);
+  const id = candidate.agent?.report().cluster?.id;
+  candidate.crash();
+  await cluster.run(30_000);
+  const others = [second, third, clone];
+  assert.deepEqual(
+    others.map(({ agent }) => agent?.report().hasData),
+    [false, false, false],
+  );
+  candidate.start();
+  await until("the others enter it", () =>
+    others.every(({ agent }) => agent?.report().cluster?.id === id),
+  );
 });

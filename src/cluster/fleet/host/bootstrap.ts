@@ -207,7 +207,8 @@ function keepOrRelease(
   others: readonly HostReport[],
 ): BootstrapDecision {
   const { host, peerUrl } = bootstrapVote;
-  // Ignore clones of the candidate: they have its host id, but never had its address.
+  // Ignore clones of the candidate. They have its host id, but never had its address, or forgot it
+  // when they saw the candidate there.
   const reports = others.filter(
     ({ id, peerUrls, formerUrls }) =>
       id === host &&

@@ -87,6 +87,7 @@ export class HostMemory {
   /** Saves the cluster's identity and the peers' URLs, for when the --join list is out of date. */
   async remember([self, ...others]: Hosts): Promise<void> {
     const { cluster, neighbors } = self;
+    await this.#forgetOriginalsUrls([self, ...others]);
     const unconfirmed = stillUnconfirmed(self, others, (url) => this.#isConfirmed(url));
     await this.apply({ kind: "polled", unconfirmed, runsMember: self.member !== undefined });
     const leader = leaderAmong(others.filter((host) => isSameCluster(host.cluster, cluster)));
@@ -96,6 +97,16 @@ export class HostMemory {
     if (isNewPeer) await this.save({ peerUrls: neighbors });
     if (JSON.stringify(cluster) === JSON.stringify(this.#state.cluster)) return;
     await this.save({ cluster, pledge: undefined });
+  }
+
+  /**
+   * A host whose ID still responds at its former address has not moved from there: it is a clone.
+   * It must not pass for the original if that stops responding.
+   */
+  async #forgetOriginalsUrls([self, ...others]: Hosts): Promise<void> {
+    const taken = others.filter(({ id }) => id === self.id).flatMap(({ peerUrls }) => peerUrls);
+    const isOwn = (url: string): boolean => self.peerUrls.includes(url) || !taken.includes(url);
+    if (taken.length > 0) await this.save({ ownUrls: this.#state.ownUrls?.filter(isOwn) });
   }
 
   /**
