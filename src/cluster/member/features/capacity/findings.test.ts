@@ -42,6 +42,11 @@ test("capacity: NOSPACE → every limit that is reached, and not the warnings be
   assert.deepEqual(codesWith({ ...full, store }), ["quota-exceeded", "disk-full"]);
 });
 
+test("capacity: NOSPACE for this member's disk alone → a nearly used quota is not given as a cause", () => {
+  const scoped = { hasNoSpace: true, isNoSpaceScoped: true, isDiskLow: true };
+  assert.deepEqual(codesWith({ ...scoped, store: { ...STORE, inUse: 4_900 } }), ["disk-full"]);
+});
+
 test("capacity: NOSPACE although no limit is reached → commands that end it", () => {
   const commandsAt = (isCompacted: boolean) =>
     findingsWith({ hasNoSpace: true, history: { revision: 5, isCompacted } })[0]?.commands;

@@ -19,6 +19,8 @@ export interface CapacityFacts {
   readonly history: CompactionFacts;
   /** Whether this member's NOSPACE alarm is active. */
   readonly hasNoSpace: boolean;
+  /** Whether that alarm is limited to this member. Only a nearly full disk raises it that way. */
+  readonly isNoSpaceScoped?: boolean;
   readonly isReplica?: boolean;
   /** Sizes in bytes. A quota of 0 means no limit. */
   readonly store: { readonly total: number; readonly inUse: number; readonly quotaBytes: number };
@@ -61,6 +63,7 @@ export function capacityFindings(facts: CapacityFacts): Finding[] {
  */
 function causesOfNoSpace(facts: CapacityFacts): Finding[] {
   const { name, place, history, store, isDiskLow, memory } = facts;
+  if (isDiskLow && facts.isNoSpaceScoped) return [diagnose("disk-full", { name, place })];
   const about = { name, place, ...history };
   const share = store.quotaBytes === 0 ? 0 : store.inUse / store.quotaBytes;
   const found = [
