@@ -128,13 +128,17 @@ export function statusWithoutMembers(self: HostReport, hosts: readonly HostRepor
   };
 }
 
+/** A host that returns without data at a new address looks like an empty clone. */
+const IF_MOVED = ", or, if the host has moved, wait: its old member is replaced after --dead-after";
+
 /** Sorts the host rows, and adds a note to each host that shares its id with another. */
 function finish(rows: readonly HostStatus[]): HostStatus[] {
   const groups = duplicatesAmong(rows);
   const noted = rows.map((row) => {
     const group = groups.find((hosts) => hosts.includes(row));
     if (group === undefined) return row;
-    const text = duplicateText(group);
+    const mayHaveMoved = group.some(({ memberId, health }) => memberId && health === "down");
+    const text = duplicateText(group) + (mayHaveMoved ? IF_MOVED : "");
     const isNoted = row.note?.includes(text) === true;
     return isNoted ? row : { ...row, note: row.note === undefined ? text : `${row.note}; ${text}` };
   });

@@ -298,6 +298,15 @@ test("publicStatus: hides confidential host ids, and drain accepts the id shown 
   }
 });
 
+test("cloned hosts: a member is down and an empty host has its id → the status allows for a move", () => {
+  const noteIn = (hosts: string): string => {
+    const fleet = view(hosts);
+    return statusOf(fleet, plan(fleet, 0), fleet.hosts, () => 0).hosts[2]?.note ?? "";
+  };
+  assert.match(noteIn("a b::down c::clone,standby"), /if the host has moved, wait/);
+  assert.match(noteIn("a b c::clone,standby"), /with a --host-id of its own$/);
+});
+
 test("cloned hosts: the fleet status names hosts that share an id, and neither can be drained", () => {
   const named = /b \(http:..b:2380\) and c \(http:..c:2380\) have the same host id/;
   for (const hosts of ["a b c::clone", "a b c::clone,down", "a b c::clone,standby"]) {
