@@ -74,3 +74,26 @@ test("Raft: a probe whose answer is late is repeated without the backlog, which 
   cluster.settle();
   assert.equal(cluster.node(2n).raft.log.lastIndex(), cluster.node(1n).raft.log.lastIndex());
 });
+
+/** Reproduces an entry of docs/known-issues.md: the backlog should be sent once. */
+test("Raft: rejections of earlier appends arrive late → each makes the leader send the backlog again", () => {
+  const cluster = newLeader({});
+  cluster.holds = ({ to, type }) => to === 2n && type === MessageType.APP;
+  for (let count = 0; count < 20; count += 1) {
+    cluster.propose(1n, "x".repeat(10_000));
+    cluster.settle();
+  }
+  // The last appends overtake the others, as when they take another connection.
+  const overtaking = cluster.held.filter(({ entries }) => entries.length > 0).slice(-3);
+  cluster.held.length = 0;
+  const lastIndex = cluster.node(1n).raft.log.lastIndex();
+  for (const append of overtaking) {
+    cluster.node(2n).step(append);
+    cluster.settle();
+    // The probe that follows the rejection arrives, but the backlog is still on the slow link.
+    cluster.node(2n).step(cluster.held.pop());
+    cluster.settle();
+  }
+  const copies = cluster.held.filter(({ entries }) => entries.at(-1)?.index === lastIndex);
+  assert.equal(copies.length, 3);
+});
