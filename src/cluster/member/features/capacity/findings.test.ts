@@ -45,6 +45,8 @@ test("capacity: NOSPACE → every limit that is reached, and not the warnings be
 test("capacity: NOSPACE for this member's disk alone → a nearly used quota is not given as a cause", () => {
   const scoped = { hasNoSpace: true, isNoSpaceScoped: true, isDiskLow: true };
   assert.deepEqual(codesWith({ ...scoped, store: { ...STORE, inUse: 4_900 } }), ["disk-full"]);
+  const memory = { ...MEMORY, stateShare: 0.9 };
+  assert.deepEqual(codesWith({ ...scoped, memory }), ["key-index-nearly-full", "disk-full"]);
 });
 
 test("capacity: NOSPACE although no limit is reached → commands that end it", () => {

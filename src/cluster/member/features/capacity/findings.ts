@@ -41,7 +41,8 @@ export interface CapacityFacts {
 
 export function capacityFindings(facts: CapacityFacts): Finding[] {
   const { name, place, hasNoSpace, store, disk, memory, slowSyncSeconds, waitsFor } = facts;
-  const found = hasNoSpace ? causesOfNoSpace(facts) : nearLimits(facts);
+  const isForDiskAlone = facts.isNoSpaceScoped === true && facts.isDiskLow;
+  const found = hasNoSpace && !isForDiskAlone ? causesOfNoSpace(facts) : nearLimits(facts);
   if (memory !== undefined && memory.usedBytes > MEMORY_WARNED_SHARE * memory.limitBytes) {
     const percent = percentOf(memory.usedBytes / memory.limitBytes);
     const limit = humanBytes(memory.limitBytes);
@@ -63,7 +64,6 @@ export function capacityFindings(facts: CapacityFacts): Finding[] {
  */
 function causesOfNoSpace(facts: CapacityFacts): Finding[] {
   const { name, place, history, store, isDiskLow, memory } = facts;
-  if (isDiskLow && facts.isNoSpaceScoped) return [diagnose("disk-full", { name, place })];
   const about = { name, place, ...history };
   const share = store.quotaBytes === 0 ? 0 : store.inUse / store.quotaBytes;
   const found = [
@@ -86,6 +86,8 @@ function nearLimits(facts: CapacityFacts): Finding[] {
   const neededBytes = store.total + DISK_RESERVES * (disk?.reserveBytes ?? 0);
   if (isReplica === true && isDiskLow) {
     found.push(diagnose("disk-full", { name, place, isReplica }));
+  } else if (facts.hasNoSpace) {
+    found.push(diagnose("disk-full", { name, place }));
   } else if (disk !== undefined && disk.freeBytes < neededBytes) {
     const sizes = { free: humanBytes(disk.freeBytes), needed: humanBytes(neededBytes) };
     found.push(diagnose("disk-nearly-full", { name, place, ...sizes }));
