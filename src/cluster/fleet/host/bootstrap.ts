@@ -56,10 +56,10 @@ export function decideBootstrap(
   const creating = settled.filter((host) => host.isOpening && !host.cluster && !host.stored);
   if (isRestore && creating.length > 0)
     return wait(`waiting for ${namesOf(creating)} to finish restoring the cluster from a backup`);
-  const unread = settled.find((host) => !host.isOpening && !host.cluster && !host.stored);
-  if (unread !== undefined) {
+  const unread = settled.filter((host) => !host.isOpening && !host.cluster && !host.stored);
+  if (unread.length > 0 && unread.length === settled.length) {
     return wait(
-      `waiting for ${unread.name} to open its data directory; if this lasts, check its disk ` +
+      `waiting for ${namesOf(unread)} to open its data directory; if this lasts, check its disk ` +
         "and its log",
     );
   }

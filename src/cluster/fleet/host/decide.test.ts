@@ -27,6 +27,8 @@ test("decideHost: another host has not opened its data directory → the wait na
     JSON.stringify(decideHost(host("a"), [host("r", { hasData: true, ...more })], undefined));
   assert.match(waitFor(), /waiting for r to open its data directory; .* check its disk/);
   assert.match(waitFor({ cluster: CLUSTER }), /the cluster of r to have a leader/);
+  const both = [host("r", { hasData: true }), host("s", { hasData: true, cluster: CLUSTER })];
+  assert.match(JSON.stringify(decideHost(host("a"), both, undefined)), /to have a leader/);
 });
 
 test("decideHost: a WAL is left without its data → no host creates or restores a cluster", () => {
