@@ -139,7 +139,7 @@ function finish(rows: readonly HostStatus[]): HostStatus[] {
     if (group === undefined) return row;
     const mayHaveMoved = group.some(({ memberId, health }) => memberId && health === "down");
     const text = duplicateText(group) + (mayHaveMoved ? IF_MOVED : "");
-    const isNoted = row.note?.includes(text) === true;
+    const isNoted = row.note?.includes(duplicateText(group)) === true;
     return isNoted ? row : { ...row, note: row.note === undefined ? text : `${row.note}; ${text}` };
   });
   return noted.sort((a, b) => compareKeys(a.name, b.name));
