@@ -1,6 +1,6 @@
 /** Faults at chosen moments of a fleet's first start. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import type { SimulatedCluster } from "../cluster/harness.ts";
 import { SimulatedHost } from "./sim-host.ts";
 import { startThreeHosts } from "./sim-three-hosts.ts";
@@ -29,7 +29,8 @@ test("bootstrap: the candidate crashes as soon as it has votes, and returns at a
   await until("a leader", () => cluster.leader() !== undefined);
 });
 
-test("bootstrap: the candidate creates the cluster and crashes beside a clone of its disk → no second cluster", async (t) => {
+/** The third host is down, and a clone of the empty candidate has run beside the other two. */
+async function startWithClone(t: TestContext) {
   const world = startThreeHosts(1);
   const { cluster } = world;
   t.after(() => cluster.abandon());
@@ -43,6 +44,23 @@ test("bootstrap: the candidate creates the cluster and crashes beside a clone of
   clone.node.putBack(candidate.node.image());
   clone.start();
   await cluster.run(15_000);
+  return { cluster, until, candidate, second, third, clone };
+}
+
+test("bootstrap: a clone has a vote when its original returns → a cluster is created", async (t) => {
+  const { cluster, until, candidate, second, third, clone } = await startWithClone(t);
+  // The second host has the candidate's last report, and the third sees only the clone.
+  candidate.crash();
+  third.start();
+  await cluster.run(15_000);
+  assert.equal(third.agent?.report().pledge, clone.agent?.report().ticket);
+  assert.notEqual(second.agent?.report().pledge, clone.agent?.report().ticket);
+  candidate.start();
+  await until("a leader", () => cluster.leader() !== undefined);
+});
+
+test("bootstrap: the candidate creates the cluster and crashes beside a clone of its disk → no second cluster", async (t) => {
+  const { cluster, until, candidate, second, third, clone } = await startWithClone(t);
   third.start();
   await until("the cluster", () => candidate.agent?.report().member !== undefined);
   const id = candidate.agent?.report().cluster?.id;

@@ -138,7 +138,12 @@ function chooseCandidate(self: HostReport, others: readonly HostReport[]): Boots
       : { host: lowest };
   if ("refusal" in choice) return wait(`not restoring the cluster, because ${choice.refusal}`);
   const first = choice.host;
-  if (first.id === self.id && first !== self) return wait(duplicateText([first, self]));
+  if (first.id === self.id && first !== self) {
+    // Like any host that gives way, invalidate the ticket, which releases the votes for it.
+    if (others.some(({ pledge }) => pledge === self.ticket))
+      return { kind: "bootstrap-vote", bootstrapVote: undefined };
+    return wait(duplicateText([first, self]));
+  }
   if (first !== self) {
     // A vote for such a host would be lost to the candidate that it waits for. If this host is that
     // candidate, its vote ends the wait, because it invalidates this host's ticket.
