@@ -222,8 +222,9 @@ function keepOrRelease(
         [...peerUrls, ...formerUrls].includes(peerUrl)),
   );
   if (reports.length === 0) {
+    const at = peerUrl === undefined ? "" : ` at ${peerUrl}`;
     return wait(
-      `waiting for ${bootstrapVote.name}, which may have created the cluster; if it is lost ` +
+      `waiting for ${bootstrapVote.name}${at}, which may have created the cluster; if it is lost ` +
         "for good, stop this agent and remove agent.json from its data directory",
     );
   }

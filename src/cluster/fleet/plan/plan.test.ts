@@ -342,6 +342,8 @@ test("cloned hosts: a host keeps its bootstrap vote for an unreachable candidate
     ).kind;
   assert.equal(kindBeside([]), "wait");
   assert.equal(kindBeside(urlsOf("a")), "bootstrap-vote", "the candidate itself has moved");
+  const alone = decideHost(host("b", { bootstrapExpect: 2 }), [], bootstrapVote);
+  assert.match(alone.kind === "wait" ? alone.reason : "", /^waiting for a at http:\/\/a:2380, /);
 });
 
 test("clones: of two hosts with one member's data, the one at the listed address runs it", () => {
