@@ -102,11 +102,6 @@ export class AlarmRaiser {
     return this.#noSpaceRow !== undefined;
   }
 
-  /** Whether this member's NOSPACE alarm is active, and lets the cluster accept writes. */
-  get isNoSpaceScoped(): boolean {
-    return this.#noSpaceRow?.isScoped === true;
-  }
-
   get #noSpaceRow(): AlarmMember | undefined {
     const { id, state } = this.#options;
     const isOwn = (row: AlarmMember) => row.memberId === id && row.alarm === AlarmType.NOSPACE;

@@ -19,6 +19,7 @@ function setUp(before: Pick<RepairEvent, "kind">[] = []) {
   const state = {
     hasQuota: true,
     hasAlarm: false,
+    needsOperator: false,
     isCleared: true,
     isAlone: false,
     isDispensable: false,
@@ -39,7 +40,9 @@ function setUp(before: Pick<RepairEvent, "kind">[] = []) {
         state.done.push("clear");
         return state.isCleared;
       },
-      needsOperator: false,
+      get needsOperator() {
+        return state.needsOperator;
+      },
     },
     hasQuota: () => state.hasQuota,
     isDispensable: () => state.isDispensable,
@@ -96,6 +99,20 @@ test("DiskMonitor: if a quorum remains without this member, its NOSPACE alarm ap
   state.isDispensable = true;
   state.hasQuota = false;
   assert.deepEqual(await check(), ["raise"], "the quota is used up as well");
+  monitor.close();
+});
+
+test("DiskMonitor: the disk is the only cause of NOSPACE if free space would clear it, whatever its scope", async () => {
+  const { monitor, space, check, state } = setUp();
+  await check();
+  assert.equal(monitor.isOnlyCause, false, "it has space");
+  space.freeBytes = 0;
+  assert.deepEqual(await check(), ["space", "raise"]);
+  assert.equal(monitor.isOnlyCause, true);
+  state.hasQuota = false;
+  assert.equal(monitor.isOnlyCause, false, "the quota is used up as well");
+  Object.assign(state, { hasQuota: true, needsOperator: true });
+  assert.equal(monitor.isOnlyCause, false, "a write has exceeded the quota");
   monitor.close();
 });
 

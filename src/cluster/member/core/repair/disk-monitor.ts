@@ -92,6 +92,12 @@ export class DiskMonitor {
     return this.#isLow;
   }
 
+  /** Whether the disk is nearly full, and free space there is all that NOSPACE needs to clear. */
+  get isOnlyCause(): boolean {
+    const { alarms, hasQuota } = this.#options;
+    return this.#isLow && !alarms.needsOperator && hasQuota();
+  }
+
   /** Called several times a second. */
   tick(nowMs: number): void {
     this.#nowMs = nowMs;

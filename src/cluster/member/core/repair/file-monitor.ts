@@ -163,6 +163,11 @@ export class FileMonitor {
     return this.#disk.isLow;
   }
 
+  /** Whether that disk is the only cause of this member's NOSPACE alarm. */
+  get isDiskOnlyCause(): boolean {
+    return this.#disk.isOnlyCause;
+  }
+
   get storeDiskSpace(): DiskSpaceFound | undefined {
     return this.#disk.spaceAt(this.#options.paths.store);
   }

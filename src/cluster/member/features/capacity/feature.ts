@@ -42,7 +42,7 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
       place: owner.place,
       history: service.history,
       hasNoSpace: alarms.hasNoSpace,
-      isNoSpaceScoped: alarms.isNoSpaceScoped,
+      isDiskOnlyCause: disks.isDiskOnlyCause,
       isReplica: core.replicas.includesSelf,
       store: { ...size, quotaBytes: state.current.quota.limitBytes },
       isDiskLow: disks.isDiskLow,

@@ -43,10 +43,10 @@ test("capacity: NOSPACE → every limit that is reached, and not the warnings be
 });
 
 test("capacity: NOSPACE for this member's disk alone → a nearly used quota is not given as a cause", () => {
-  const scoped = { hasNoSpace: true, isNoSpaceScoped: true, isDiskLow: true };
-  assert.deepEqual(codesWith({ ...scoped, store: { ...STORE, inUse: 4_900 } }), ["disk-full"]);
+  const full = { hasNoSpace: true, isDiskOnlyCause: true, isDiskLow: true };
+  assert.deepEqual(codesWith({ ...full, store: { ...STORE, inUse: 4_900 } }), ["disk-full"]);
   const memory = { ...MEMORY, stateShare: 0.9 };
-  assert.deepEqual(codesWith({ ...scoped, memory }), ["key-index-nearly-full", "disk-full"]);
+  assert.deepEqual(codesWith({ ...full, memory }), ["key-index-nearly-full", "disk-full"]);
 });
 
 test("capacity: NOSPACE although no limit is reached → commands that end it", () => {

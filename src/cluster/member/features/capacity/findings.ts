@@ -19,8 +19,8 @@ export interface CapacityFacts {
   readonly history: CompactionFacts;
   /** Whether this member's NOSPACE alarm is active. */
   readonly hasNoSpace: boolean;
-  /** Whether that alarm is limited to this member. Only a nearly full disk raises it that way. */
-  readonly isNoSpaceScoped?: boolean;
+  /** Whether free disk space is all that the alarm needs to clear. */
+  readonly isDiskOnlyCause?: boolean;
   readonly isReplica?: boolean;
   /** Sizes in bytes. A quota of 0 means no limit. */
   readonly store: { readonly total: number; readonly inUse: number; readonly quotaBytes: number };
@@ -41,8 +41,8 @@ export interface CapacityFacts {
 
 export function capacityFindings(facts: CapacityFacts): Finding[] {
   const { name, place, hasNoSpace, store, disk, memory, slowSyncSeconds, waitsFor } = facts;
-  const isForDiskAlone = facts.isNoSpaceScoped === true && facts.isDiskLow;
-  const found = hasNoSpace && !isForDiskAlone ? causesOfNoSpace(facts) : nearLimits(facts);
+  const found =
+    hasNoSpace && facts.isDiskOnlyCause !== true ? causesOfNoSpace(facts) : nearLimits(facts);
   if (memory !== undefined && memory.usedBytes > MEMORY_WARNED_SHARE * memory.limitBytes) {
     const percent = percentOf(memory.usedBytes / memory.limitBytes);
     const limit = humanBytes(memory.limitBytes);
