@@ -4,6 +4,12 @@ import { diagnose, type Finding, type CompactionFacts } from "#runbook";
 import { type MemberRow, placeOf } from "./member-row.ts";
 import type { ClusterReport } from "./cluster-report.ts";
 
+/**
+ * A member that is down may have stopped for a full disk, so a nearly used quota is no evidence.
+ * Its NOSPACE alarm is blamed on the quota only from this share on.
+ */
+const USED_UP_SHARE = 0.99;
+
 export function alarmFindings(clusterReport: ClusterReport, rows: readonly MemberRow[]): Finding[] {
   const about = { place: placeOf(clusterReport), ...compactionFactsOf(clusterReport) };
   return clusterReport.alarms.flatMap(({ memberId: id, alarm }) => {
@@ -20,7 +26,8 @@ export function alarmFindings(clusterReport: ClusterReport, rows: readonly Membe
       if (report !== undefined && report.isPartial !== true) return [];
       // All members have the same data, so use a peer's quota usage if this member is down.
       const share = row.quotaShare ?? rows.find((one) => one.quotaShare)?.quotaShare ?? 0;
-      if (share >= NEARLY_USED_SHARE) return diagnose("quota-exceeded", { name, ...about });
+      const least = report === undefined ? USED_UP_SHARE : NEARLY_USED_SHARE;
+      if (share >= least) return diagnose("quota-exceeded", { name, ...about });
     } else if (report?.faults.some(({ member }) => member !== undefined)) return [];
     if (alarm === "CORRUPT") return diagnose("corrupt-member", { name });
     if (alarm !== "TIME_TRAVEL") return diagnose("alarm-unexplained", { name, alarm });

@@ -347,6 +347,16 @@ test("health: NOSPACE below the quota, of a member that does not say why → no 
   assert.match(finding?.action ?? "", /check its disk/);
 });
 
+test("health: NOSPACE of a member that is down → the quota is its cause only if it is used up", async () => {
+  const causesAt = async (inUseBytes: number) => {
+    const fakes = but("b", { state: "down" }).map((fake) => ({ ...fake, inUseBytes }));
+    const { findings } = await found(fakes, [{ memberId: 2n, alarm: "nospace" }]);
+    return findings.filter(({ problem }) => problem.includes("NOSPACE")).map(({ state }) => state);
+  };
+  assert.deepEqual(await causesAt(900_000), ["alarm-unexplained"]);
+  assert.deepEqual(await causesAt(995_000), ["quota-exceeded"]);
+});
+
 test("health: NOSPACE, and no member reports its quota → the quota is not called used up", async () => {
   const reader = clusterReaderOf(ETCD, [{ memberId: 2n, alarm: "nospace" }]);
   const status: ClusterReader["status"] = async (...args) => ({
