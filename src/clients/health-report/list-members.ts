@@ -154,6 +154,8 @@ export async function waitingMembers(
     // A member gives its reason in capitals, as etcd does. A lowercase reason comes from `holdfast
     // agent`, and already includes advice.
     if (/^[a-z]/.test(reason)) return [`${url} serves no clients: ${reason}`];
+    // The page checks the alarms first, and then says nothing about the quorum.
+    if (reason.startsWith("ALARM")) return [`${url} is running, and reports ${reason}`];
     // After a disk rollback, starting other members may not help: they may all be running already.
     const next = reason.startsWith("TIME TRAVEL") ? "see its log" : "start the other members";
     return [`${url} is running and waiting for a quorum: ${reason}; ${next}`];

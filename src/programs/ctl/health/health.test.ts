@@ -643,6 +643,13 @@ test("health: if the endpoint is a standby host, the advice is to add the voters
   ]);
 });
 
+test("waitingMembers: a member with an alarm is not said to wait for a quorum", async () => {
+  const get = (): Promise<string> => Promise.resolve('{"health":"false","reason":"ALARM NOSPACE"}');
+  assert.deepEqual(await waitingMembers({ ...clusterReaderOf([]), get }, ["http://a:1"]), [
+    "http://a:1 is running, and reports ALARM NOSPACE",
+  ]);
+});
+
 test("waitingMembers: reports members that are running but waiting for a quorum", async () => {
   const pages: Readonly<Record<string, string>> = {
     "http://a:1/health": '{"health":"false","reason":"RAFT NO LEADER"}',
