@@ -64,7 +64,7 @@ export {
 } from "./start/decision.ts";
 export { decideEmptyStart, type EmptyStart, type EmptyStartFacts } from "./start/empty-start.ts";
 export { isElectionSettled } from "./start/force-check.ts";
-export { mayLoseLeader } from "./start/join-incarnation.ts";
+export { isTooEarlyToJoin } from "./start/join-incarnation.ts";
 export { clusterToRejoin, isOtherOrigin, isRelated } from "./start/rejoin-choice.ts";
 export {
   areQuorum,

@@ -30,8 +30,8 @@ import {
   haveOthersQuorum,
   incarnationToJoin,
   isElectionSettled,
+  isTooEarlyToJoin,
   type LostWalFacts,
-  mayLoseLeader,
   type ReadableFacts,
   worksWithout,
 } from "#recovery";
@@ -259,6 +259,6 @@ function askPeers(recovery: Recovery, found: DiskFacts): Promise<PeerReport[]> {
   const { knownMembers, known, isForced } = found;
   const wanted = incarnationToJoin(found);
   const isEnough = (all: readonly PeerReport[]): boolean =>
-    isForced ? isElectionSettled(all, known?.clusterId) : !mayLoseLeader(all, wanted);
+    isForced ? isElectionSettled(all, known?.clusterId) : !isTooEarlyToJoin(all, wanted);
   return queryPeersUntil(recovery, knownMembers, isEnough);
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hasLeader, learnerAhead, mayLoseLeader } from "./join-incarnation.ts";
+import { hasLeader, learnerAhead, isTooEarlyToJoin } from "./join-incarnation.ts";
 
 const members = [
   { id: 1n, name: "voter", isLearner: false },
@@ -26,10 +26,16 @@ test("hasLeader: a learner or follower names a leader that is gone or has steppe
   assert.equal(hasLeader([says(4n, 3n)]), true);
 });
 
-test("mayLoseLeader: a learner names a leader, and a restarted voter none → the start waits", () => {
+test("isTooEarlyToJoin: a learner names a leader, and a restarted voter none → the start waits", () => {
   const rows = [1n, 2n, 3n, 4n].map((id) => ({ id, isLearner: id === 4n }));
   const says = (id, leader) => ({ id, leader, incarnation: "w", members: rows });
-  assert.equal(mayLoseLeader([says(4n, 1n), says(2n, 0n)], "w"), true);
-  assert.equal(mayLoseLeader([says(4n, 0n), says(2n, 0n)], "w"), false);
-  assert.equal(mayLoseLeader([says(1n, 1n), says(2n, 1n)], "w"), false);
+  assert.equal(isTooEarlyToJoin([says(4n, 1n), says(2n, 0n)], "w"), true);
+  assert.equal(isTooEarlyToJoin([says(4n, 0n), says(2n, 0n)], "w"), false);
+  assert.equal(isTooEarlyToJoin([says(1n, 1n), says(2n, 1n)], "w"), false);
+});
+
+test("isTooEarlyToJoin: no member of the wanted incarnation responds in time → the start asks again", () => {
+  const reports = [{ id: 1n, leader: 1n, incarnation: "other", members }];
+  assert.equal(isTooEarlyToJoin(reports, "w"), true);
+  assert.equal(isTooEarlyToJoin(reports, undefined), false, "without --join-incarnation");
 });

@@ -86,13 +86,16 @@ export function planJoinIncarnation(
 }
 
 /**
- * Whether a member of the incarnation `wanted` names a leader, but no quorum responds. That leader
- * may be about to step down, or may only have missed this poll, so it is too early to decide.
+ * Whether no member of the incarnation `wanted` responds, or one names a leader but no quorum
+ * responds. A member may only have missed this poll, and that leader may be about to step down.
  */
-export function mayLoseLeader(reports: readonly PeerReport[], wanted: string | undefined): boolean {
-  const holders = reports.filter(
-    ({ incarnation }) => wanted !== undefined && incarnation === wanted,
-  );
+export function isTooEarlyToJoin(
+  reports: readonly PeerReport[],
+  wanted: string | undefined,
+): boolean {
+  if (wanted === undefined) return false;
+  const holders = reports.filter(({ incarnation }) => incarnation === wanted);
+  if (holders.length === 0) return true;
   return holders.some(({ leader }) => leader !== 0n) && !areQuorum(holders);
 }
 
