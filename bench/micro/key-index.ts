@@ -83,3 +83,5 @@ const get = (key: string): void => {
 if (operation === "update" || operation === "all") measure("update", operations, put);
 if (operation === "get" || operation === "all") measure("get", operations, get);
 if (operation === "miss" || operation === "all") measure("miss", missing, get);
+// Using the result keeps V8 from dropping the lookups.
+console.log(`sum of the revisions found: ${found}`);

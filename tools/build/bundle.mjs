@@ -50,7 +50,7 @@ const ENTRIES = [
 const asFunction = {
   name: "as-function",
   renderChunk: (code) =>
-    transform(code, { sourcemap: true, target: "node24", banner: FUNCTION_START, footer: "})" }),
+    transform(code, { sourcemap: true, target: "node26", banner: FUNCTION_START, footer: "})" }),
 };
 
 const FILE_URL = 'require("node:url").pathToFileURL(__filename)';

@@ -16,8 +16,6 @@ const target = join(directory, "client");
 const ENTRY = "clients/client/index";
 const SPECIFIER = /(?<=from |import\(|import )"(\.[^"]*)\.[jt]s"/g;
 const IMPORTED = /\{([^{}]*)\} from "|import\("[^"]+"\)\.(\w+)/g;
-/** What src/foundation/base/polyfills.ts provides to the rest of the source. */
-const POLYFILLED = /\b(?:Promise\.withResolvers|Map\.groupBy)\b/;
 
 function write(path, text) {
   mkdirSync(dirname(path), { recursive: true });
@@ -29,10 +27,7 @@ async function writeCode() {
   const bundle = await rollup({
     input: join(directory, `${ENTRY}.js`),
     external: (id) => !id.startsWith(".") && !isAbsolute(id),
-    // The library must not change the globals of the program that loads it.
-    treeshake: {
-      moduleSideEffects: (id, isExternal) => !isExternal && basename(id) !== "polyfills.js",
-    },
+    treeshake: { moduleSideEffects: "no-external" },
     onwarn: (warning) => {
       if (warning.code !== "UNUSED_EXTERNAL_IMPORT") throw new Error(warning.message);
     },
@@ -46,9 +41,7 @@ async function writeCode() {
   // A bundler that writes an ES module cannot translate a `require` of a built-in module.
   const portable = code.replace(/\brequire\((?=["']node:)/g, "process.getBuiltinModule(");
   // This drops the comments, and keeps the code readable in a stack trace.
-  const { code: library } = await transform(portable, { target: "node20" });
-  const missing = POLYFILLED.exec(library)?.[0];
-  if (missing) throw new Error(`the client library must not use ${missing}: Node.js 20 lacks it`);
+  const { code: library } = await transform(portable, { target: "node26" });
   write(join(target, "index.js"), library);
   return exports;
 }

@@ -27,7 +27,7 @@ function copySources() {
 function installTools(manifest, lock) {
   const tools = CLIENT_TOOLS.map((name) => [name, manifest.devDependencies[name]]);
   const devDependencies = Object.fromEntries(tools);
-  writeJson("package.json", { ...manifest, workspaces: [], dependencies: {}, devDependencies });
+  writeJson("package.json", { ...manifest, dependencies: {}, devDependencies });
   writeJson("package-lock.json", lock);
   say(`installing ${CLIENT_TOOLS.join(", ")} ...`);
   npm([...NPM_CI, "--ignore-scripts", "--prefer-offline"], copy);

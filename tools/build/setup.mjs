@@ -1,5 +1,5 @@
 /**
- * What `npm start` and `npm test` do before anything else, on any Node >= 20: install the packages
+ * What `npm start` and `npm test` do before anything else: install the packages
  * that package-lock.json names, and build dist/ when the sources have changed.
  *
  * Plain JavaScript without dependencies, since it runs before there are any.
@@ -19,7 +19,7 @@ import {
 } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
-import { NODE_MAJOR_WANTED, serverUnsupportedReason, THIS_MACHINE } from "./requirements.mjs";
+import { serverUnsupportedReason, THIS_MACHINE } from "./requirements.mjs";
 
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const BIN = join(ROOT, "node_modules", ".bin");
@@ -44,19 +44,6 @@ export function fail(line, code = 1) {
 
 export function bin(name) {
   return join(BIN, name);
-}
-
-/** The Node.js binary to use: the one from the lock file, or this one if it is new enough. */
-export function nodePath() {
-  const bundled = bin("node");
-  if (existsSync(bundled)) return bundled;
-  const major = Number(process.versions.node.split(".")[0]);
-  if (major >= NODE_MAJOR_WANTED) return process.execPath;
-  const machine = `${process.platform}-${process.arch}`;
-  return fail(
-    `the bundled Node ${NODE_MAJOR_WANTED} needs Linux with glibc; this is ${machine} with Node ` +
-      `${process.versions.node}; install Node ${NODE_MAJOR_WANTED} or newer and try again`,
-  );
 }
 
 /** Finds packages that are not installed as the lock file says. Optional ones may be absent. */
@@ -199,7 +186,7 @@ function runSteps(directory) {
   const steps = [
     ["compiling the sources", () => compile("tsconfig.build.json", directory)],
     ["bundling the program", () => bundle(directory)],
-    ["precompiling the program", () => succeeds(nodePath(), [precompile])],
+    ["precompiling the program", () => succeeds(process.execPath, [precompile])],
     ["packaging the client library", () => writeClient(directory)],
     ["bundling the console", () => bundleConsole(directory)],
   ];
@@ -243,10 +230,6 @@ export function setUpPackages() {
   const refusal = serverUnsupportedReason(THIS_MACHINE);
   if (refusal !== undefined) fail(refusal);
   install();
-  // The lock file's Node.js needs glibc. On musl it must not hide the one on PATH.
-  if (existsSync(bin("node")) && spawnSync(bin("node"), ["--version"]).error?.code === "ENOENT") {
-    rmSync(bin("node"));
-  }
 }
 
 /** Installs the packages and builds dist/. Returns false if the build failed. */

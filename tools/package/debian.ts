@@ -123,7 +123,7 @@ export async function turnProgram(): Promise<string> {
     bundle: true,
     write: false,
     platform: "node",
-    target: "node24",
+    target: "node26",
     define: { "import.meta.url": '"file:///opt/holdfast/package.json"' },
     plugins: [withoutSideEffects],
     minifyWhitespace: true,

@@ -8,7 +8,6 @@ import { join } from "node:path";
 import {
   bin,
   fail,
-  nodePath,
   NPM_CI,
   npm,
   packagesMissing,
@@ -35,10 +34,10 @@ if (packagesMissing(HERE).length > 0) {
   npm([...NPM_CI, "--ignore-scripts"], HERE);
 }
 // A large young generation saves the bundler time in garbage collection.
-await run(nodePath(), "--min-semi-space-size=64", join(HERE, "build.ts"));
+await run(process.execPath, "--min-semi-space-size=64", join(HERE, "build.ts"));
 if (flags.includes("--check")) {
   await run(bin("tsc"), "-p", HERE);
-  await run(nodePath(), join(HERE, "browser-check.ts"));
+  await run(process.execPath, join(HERE, "browser-check.ts"));
 }
-if (flags.includes("--serve")) await run(nodePath(), join(HERE, "serve.ts"));
+if (flags.includes("--serve")) await run(process.execPath, join(HERE, "serve.ts"));
 else say("to view the site, run: npm run docs -- --serve");

@@ -17,16 +17,7 @@ import {
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import {
-  bin,
-  fail,
-  nodePath,
-  ROOT,
-  runInForeground,
-  say,
-  setUp,
-  setUpPackages,
-} from "../build/setup.mjs";
+import { bin, fail, ROOT, runInForeground, say, setUp, setUpPackages } from "../build/setup.mjs";
 import { summarizeSkips } from "./skips.mjs";
 import {
   allTests,
@@ -147,7 +138,7 @@ async function runFiles(args, paths, moreEnv, suffix) {
   if (paths.length === 0) return 0;
   const all = ["--test", ...args, ...paths];
   const PASSED_FILE = passedList(suffix);
-  return await runInForeground(nodePath(), all, { ...env, ...moreEnv, PASSED_FILE });
+  return await runInForeground(process.execPath, all, { ...env, ...moreEnv, PASSED_FILE });
 }
 
 function reporter(name, to) {
@@ -184,7 +175,7 @@ async function runSimulations(paths, others) {
     ...reporter("./tools/test/time-reporter.mjs", times),
   ];
   const NODE_OPTIONS = `${env.NODE_OPTIONS ?? ""} ${SIMULATION_OPTIONS}`;
-  const words = ["-n", "10", nodePath(), "--test", ...args, ...batched];
+  const words = ["-n", "10", process.execPath, "--test", ...args, ...batched];
   const exitCode = await runInForeground("nice", words, {
     ...env,
     NODE_OPTIONS,
@@ -235,7 +226,9 @@ if (values["check-only"]) process.exit(passed ? 0 : 1);
 // The quick tier and partial runs use only cached etcd binaries; the others build the missing ones.
 if (!narrowed && suite !== "quick") {
   const series = suite === "long" ? ["3.5", "3.6", "3.7", "3.8"] : ["3.7"];
-  spawnSync(nodePath(), ["test/etcd/build.ts", "--if-possible", ...series], { stdio: "inherit" });
+  spawnSync(process.execPath, ["test/etcd/build.ts", "--if-possible", ...series], {
+    stdio: "inherit",
+  });
 }
 
 const { files, names } = select(positionals);
@@ -316,7 +309,7 @@ const isComplete = !values.strict || unexpected.length === 0;
 if (!isComplete) say("with --strict these tests must run; .ci/install installs what they need");
 // Only a whole run, with no test skipped for lack of a tool, can have proved every finding.
 if (code === 0 && !narrowed && unexpected.length === 0 && (suite === "full" || suite === "long")) {
-  code = await runInForeground(nodePath(), ["tools/test/proofs.ts", env.PROOFS_FILE], env);
+  code = await runInForeground(process.execPath, ["tools/test/proofs.ts", env.PROOFS_FILE], env);
 }
 rmSync(ownProofs, { force: true });
 say(`took ${Math.round(performance.now() / 1_000)} s; ${timesFile} has the time of each file`);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Code, errors, RATE_QUOTA_EXCEEDED } from "#errors";
 import { fakeLogger, httpRequest, ManualTime } from "#fakes";
 import { LocalCall, wholeMessages } from "#grpc";
@@ -84,7 +84,7 @@ function deleting(keys: readonly string[]): Partial<AppliedEntry> {
   return { changes: { revision: 9, changes } };
 }
 
-test("audit: a key of any bytes → one line, from which the bytes come back exactly", () => {
+test("audit: a key of any bytes → one line, from which the bytes come back exactly", async () => {
   const { apply, take } = setUp();
   const text = fc.string({
     unit: fc.constantFrom(...Array.from('a"\\\n\0é\u0085\u2028\ufeff\ufffd😀')),
@@ -100,7 +100,7 @@ test("audit: a key of any bytes → one line, from which the bytes come back exa
       bytes,
     );
   });
-  fc.assert(isExact, { seed: 1, numRuns: 300 });
+  await fc.assert(isExact, { seed: 1, numRuns: 300 });
 });
 
 test("audit: the proposing member records the address, and the others name that member", () => {

@@ -2,7 +2,6 @@
  * Shares one abort listener among all calls that use the same signal. Node.js warns of a leak if a
  * signal has more than ten listeners, and adding a listener takes linear time.
  */
-import { withResolvers } from "#base";
 import type { Timers } from "#io";
 
 type Listener = (() => void) | { handleEvent(): void };
@@ -50,7 +49,7 @@ export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<
 /** Resolves after `delayMs`, or as soon as `signal` is aborted. */
 export async function pause(timers: Timers, delayMs: number, signal?: AbortSignal): Promise<void> {
   if (signal?.aborted === true) return;
-  const { promise, resolve } = withResolvers<void>();
+  const { promise, resolve } = Promise.withResolvers<void>();
   const timer = timers.after(delayMs, resolve);
   onAbort(signal, resolve);
   await promise;

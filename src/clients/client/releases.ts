@@ -2,7 +2,6 @@
  * Finishes giving up a lock, a leadership or a lease after the call for it has failed. Expiry is no
  * substitute: a session outlives an outage, and a new leader restarts every lease's TTL.
  */
-import { withResolvers } from "#base";
 import { offAbort, onAbort } from "./abort.ts";
 import type { Core } from "./core.ts";
 import { ClientError, isRefusal } from "./error.ts";
@@ -75,7 +74,7 @@ export class Releases {
   }
 
   #begin(name: string): Release {
-    const [stop, done] = [new AbortController(), withResolvers<void>()];
+    const [stop, done] = [new AbortController(), Promise.withResolvers<void>()];
     const release = { stop, done, calls: 0, isRepeating: false };
     this.#pending.set(name, release);
     return release;
@@ -99,7 +98,7 @@ export class Releases {
     const backoff = this.#core.backoff();
     release.isRepeating = true;
     onAbort(until, cancel);
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       await backoff.take(signal);
       isDone = await attempt({ signal, endpoint, isRepeatable: true }).then(
         () => true,

@@ -1,4 +1,3 @@
-import { withResolvers } from "#base";
 import { untilAborted } from "./abort.ts";
 import type { Claim } from "./claim.ts";
 import { cancelled, isRefusal } from "./error.ts";
@@ -91,7 +90,7 @@ export class Session {
     for (let taken = this.#turns.get(name); taken !== undefined; taken = this.#turns.get(name)) {
       await untilAborted(taken, signal).catch(() => Promise.reject(cancelled()));
     }
-    const { promise, resolve } = withResolvers<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     this.#turns.set(name, promise);
     return () => {
       if (this.#turns.get(name) === promise) this.#turns.delete(name);

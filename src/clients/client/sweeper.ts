@@ -7,7 +7,7 @@
  * unknown outcome, the key is watched until the session ends. It is deleted whenever no call of the
  * session holds or waits for the lock (see claim.ts).
  */
-import { bytesFromLatin1, type Key, withResolvers } from "#base";
+import { bytesFromLatin1, type Key } from "#base";
 import { untilAborted } from "./abort.ts";
 import { isRefusal } from "./error.ts";
 import type { Kv } from "./kv.ts";
@@ -42,7 +42,7 @@ export class Sweepers {
     if (session.isLeaseShared || this.#entries.has(id)) return;
     const [oldest] = this.#entries.keys();
     if (oldest !== undefined && this.#entries.size >= SWEEPERS_MAX) this.#stop(oldest);
-    const sweeper = { session, stop: new AbortController(), nudge: withResolvers<void>() };
+    const sweeper = { session, stop: new AbortController(), nudge: Promise.withResolvers<void>() };
     this.#entries.set(id, sweeper);
     void this.#run(id, sweeper).then(() => this.#entries.get(id) === sweeper && this.#stop(id));
   }
@@ -70,7 +70,7 @@ export class Sweepers {
     const signal = AbortSignal.any([sweeper.session.over, sweeper.stop.signal]);
     const backoff = core.backoff();
     while (!signal.aborted) {
-      sweeper.nudge = withResolvers();
+      sweeper.nudge = Promise.withResolvers();
       try {
         await this.#sweep(id, sweeper, signal);
         backoff.reset();

@@ -2,10 +2,9 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { systemCompressor } from "#host";
-import type { Compressor } from "#io";
 import { decodeBlocks, encodeBlocks } from "./snapshot-blocks.ts";
 
-const zstd = systemCompressor as Compressor;
+const zstd = systemCompressor;
 const MIB = 1024 * 1024;
 const STILL = { wallMs: () => 0, monotonicMs: () => 0 };
 

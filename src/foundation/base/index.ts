@@ -1,5 +1,3 @@
-import "./polyfills.ts";
-
 export { afterCallback } from "./after-callback.ts";
 export { alignedBuffer } from "./aligned-buffer.ts";
 export {
@@ -61,4 +59,3 @@ export { codeOf, errorText, ignoring, toError, unlessCode } from "./error-text.t
 export { scaledTimeoutMs, storePassMsMax } from "./scaled-timeout.ts";
 export { LogBudget } from "./log-budget.ts";
 export { userLines, userPem, userText, UserTextDecoder } from "./user-text.ts";
-export { withResolvers } from "./with-resolvers.ts";

@@ -2,7 +2,6 @@
  * Helpers for sleeping, timeouts and retry backoff. Whether a wait keeps the process alive depends
  * on the `timers` that are passed in.
  */
-import { withResolvers } from "#base";
 import type { Timers } from "./time.ts";
 
 /** Resolves to true after `delayMs`, or to false as soon as `signal` is aborted. */
@@ -34,7 +33,7 @@ export function waitAtMost<T>(
   limitMs: number,
   work: Promise<T> | undefined,
 ): Promise<T | undefined> {
-  const { promise: late, resolve } = withResolvers<undefined>();
+  const { promise: late, resolve } = Promise.withResolvers<undefined>();
   const timer = timers.after(limitMs, () => resolve(undefined));
   return Promise.race([work, late]).finally(() => timer.cancel());
 }

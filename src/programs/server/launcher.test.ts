@@ -23,16 +23,14 @@ function installed(t: TestContext): string {
   t.after(() => rmSync(root, { recursive: true }));
   mkdirSync(join(root, "bin"));
   mkdirSync(join(root, "dist", "program"), { recursive: true });
-  mkdirSync(join(root, "node_modules", ".bin"), { recursive: true });
   copyFileSync(LAUNCHER, join(root, "bin", "holdfast"));
   writeFileSync(join(root, "package.json"), '{"type":"module"}');
   writeFileSync(join(root, "dist", "program", "main.js"), PROGRAM);
-  symlinkSync(process.execPath, join(root, "node_modules", ".bin", "node"));
   return root;
 }
 
 function call(path: string, parts: string[], options: { cwd?: string; path?: string } = {}) {
-  const env = { PATH: options.path ?? "/usr/bin:/bin" };
+  const env = { PATH: options.path ?? `${dirname(process.execPath)}:/usr/bin:/bin` };
   const result = spawnSync(path, parts, { cwd: options.cwd, env, encoding: "utf8" });
   return { ...result, out: result.stdout.trim(), err: result.stderr.trim() };
 }
@@ -78,24 +76,19 @@ test("launcher: a link named after an etcd tool or script runs that tool; other 
 
 test("launcher: uses Node.js from PATH if the package has none, and rejects one that is too old", (t) => {
   const root = installed(t);
-  rmSync(join(root, "node_modules"), { recursive: true });
   const launcher = join(root, "bin", "holdfast");
   const old = join(root, "old");
   mkdirSync(old);
-  writeFileSync(join(old, "node"), "#!/bin/sh\necho v20.1.2\n", { mode: 0o755 });
+  writeFileSync(join(old, "node"), "#!/bin/sh\necho v25.1.2\n", { mode: 0o755 });
   const refused = call(launcher, [], { path: `${old}:/usr/bin:/bin` });
   assert.equal(refused.status, 1);
-  assert.match(
-    refused.err,
-    /^holdfast: Node\.js 24 or newer is needed, found 20; .* on PATH, or run: node .*install-runtime\.mjs$/,
-  );
+  assert.equal(refused.err, "holdfast: Node.js 26 or newer must be on PATH, but found v25.1.2");
   const onPath = call(launcher, ["x"], { path: `${dirname(process.execPath)}:/usr/bin:/bin` });
   assert.match(onPath.out, /^\d+ x /);
 });
 
 test("launcher: uses the bundled runtime, and explains when it cannot be executed", (t) => {
   const root = installed(t);
-  rmSync(join(root, "node_modules"), { recursive: true });
   mkdirSync(join(root, "runtime", "bin"), { recursive: true });
   const [launcher, node] = [join(root, "bin", "holdfast"), join(root, "runtime", "bin", "node")];
   writeFileSync(node, "", { mode: 0o644 });
@@ -107,7 +100,7 @@ test("launcher: uses the bundled runtime, and explains when it cannot be execute
   );
   rmSync(node);
   symlinkSync(process.execPath, node);
-  assert.match(call(launcher, ["x"]).out, /^\d+ x /);
+  assert.match(call(launcher, ["x"], { path: "/nowhere" }).out, /^\d+ x /);
 });
 
 test("launcher: a missing build is an error, and a stale build is a warning", (t) => {
@@ -126,7 +119,7 @@ test("launcher: a missing build is an error, and a stale build is a warning", (t
 });
 
 test("launcher: copied out of its installation → says to link it, or what to copy", (t) => {
-  const copy = join(installed(t), "node_modules", ".bin", "etcd");
+  const copy = join(installed(t), "dist", "program", "etcd");
   copyFileSync(LAUNCHER, copy);
   const { status, err } = call(copy, ["--version"]);
   assert.equal(status, 1);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Code } from "#errors";
 import { ErrorCode } from "#http2";
 import {
@@ -12,8 +12,8 @@ import {
   parseTimeout,
 } from "./status.ts";
 
-test("encodeStatusMessage: any message round-trips through printable ASCII", () => {
-  fc.assert(
+test("encodeStatusMessage: any message round-trips through printable ASCII", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "binary", maxLength: 50 }), (message) => {
       const encoded = encodeStatusMessage(message);
       assert.match(encoded, /^[ -~]*$/);
@@ -49,8 +49,8 @@ test("parseTimeout: converts each unit to milliseconds, and malformed input to N
   }
 });
 
-test("formatTimeout: uses at most eight digits and never shortens the duration", () => {
-  fc.assert(
+test("formatTimeout: uses at most eight digits and never shortens the duration", async () => {
+  await fc.assert(
     fc.property(fc.double({ min: 0, max: 1e12, noNaN: true }), (ms) => {
       const text = formatTimeout(ms);
       assert.match(text, /^\d{1,8}[HMSmun]$/);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { HpackDecoder } from "./hpack-decoder.ts";
 import { type HeaderList, HpackEncoder, PreparedHeaders } from "./hpack-encoder.ts";
 import { huffmanDecode, huffmanEncode, huffmanLength } from "./huffman.ts";
@@ -10,8 +10,8 @@ const latin1 = fc
   .uint8Array({ maxLength: 80 })
   .map((bytes) => Buffer.from(bytes).toString("latin1"));
 
-test("huffmanEncode: any Latin-1 string round-trips through huffmanDecode", () => {
-  fc.assert(
+test("huffmanEncode: any Latin-1 string round-trips through huffmanDecode", async () => {
+  await fc.assert(
     fc.property(latin1, (text) => {
       const coded = Buffer.alloc(huffmanLength(text));
       assert.equal(huffmanEncode(text, coded, 0), coded.length);
@@ -33,8 +33,8 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("table"), bytes: fc.nat(6000) }) },
 );
 
-test("HpackEncoder: any sequence of header lists and table resizes round-trips", () => {
-  fc.assert(
+test("HpackEncoder: any sequence of header lists and table resizes round-trips", async () => {
+  await fc.assert(
     fc.property(
       fc.array(list, { minLength: 4, maxLength: 4 }),
       fc.array(step, { maxLength: 40 }),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { KeyRanges } from "./key-ranges.ts";
 
 const BOUNDS = ["a", "a\0", "b", "c", "c\0", "d", "\xff"];
@@ -15,8 +15,8 @@ function has({ key, rangeEnd }: { key: string; rangeEnd: string }, other: string
   return rangeEnd === "" ? other === key : other >= key && (rangeEnd === "\0" || other < rangeEnd);
 }
 
-test("key ranges: a range is contained exactly when each of its keys is granted (AR-05)", () => {
-  fc.assert(
+test("key ranges: a range is contained exactly when each of its keys is granted (AR-05)", async () => {
+  await fc.assert(
     fc.property(fc.array(range, { maxLength: 5 }), range, (granted, asked) => {
       const keys = ALL_KEYS.filter((key) => key === asked.key || has(asked, key));
       const expected = keys.every((key) => granted.some((one) => has(one, key)));

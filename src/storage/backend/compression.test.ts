@@ -66,7 +66,7 @@ async function assertHolds(backend: Backend): Promise<void> {
   const borrowed = view.scan("key", NOTHING, undefined, VALUES.length, undefined, true);
   assert.ok(VALUES.every((value, at) => borrowed[at]?.value.equals(value)));
   view.close();
-  for (let lo: Buffer | undefined = NOTHING; lo !== undefined; ) {
+  for (let lo: Buffer | undefined = NOTHING; lo !== undefined;) {
     lo = (await backend.verify(lo, 1_000_000)).next;
   }
 }
@@ -165,32 +165,6 @@ test("zstd: the native binding and node:zlib read each other's frames, and refus
     }
   }
   for (const codec of codecs) codec.close();
-});
-
-test("compression: node:zlib ignores dictionaries → the store is refused, and not as corrupt", async (t) => {
-  const [compressed, plain] = [directoryFor(t), directoryFor(t)];
-  await (await fill(compressed, true, VALUES.slice(0, 5))).close();
-  // As in Node.js before 24.6.
-  const hook = `import zlib from "node:zlib"; const compress = zlib.zstdCompressSync;
-    zlib.zstdCompressSync = (value, { params }) => compress(value, { params });`;
-  const script = join(plain, "open.mjs");
-  writeFileSync(
-    script,
-    `import { isStoreDamage, openLmdbBackend } from "${import.meta.resolve("./index.ts")}";
-    const plain = { directory: ${JSON.stringify(plain)} };
-    const compressed = { directory: ${JSON.stringify(compressed)}, compresses: false };
-    for (const options of [compressed, { ...plain, compresses: true }, plain]) {
-      await openLmdbBackend(options).then(
-        (backend) => (console.log(backend.compression), backend.close()),
-        (error) => console.log(isStoreDamage(error), error.message));
-    }`,
-  );
-  const output = execFileSync(
-    process.execPath,
-    [`--import=data:text/javascript,${encodeURIComponent(hook)}`, script],
-    { env: { HOLDFAST_PORTABLE: "1" }, encoding: "utf8" },
-  );
-  assert.match(output, /^(false .* use Node.js 24.6 or newer\n){2}none\n$/);
 });
 
 test("prefetch: no thread can be started → a warning, and reads go on", async (t) => {

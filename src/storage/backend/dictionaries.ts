@@ -9,7 +9,6 @@ import {
 } from "./lmdb-env.ts";
 import { readRecord } from "./lmdb-rows.ts";
 import { withChecksum } from "./record-checksum.ts";
-import { requireZstd } from "./zstd.ts";
 
 /** Opens a store file so that compressed rows can be read. Throws CorruptRecord, BackendFailed. */
 export function openStoreEnvironment(path: string, mode?: OpenMode): Environment {
@@ -38,7 +37,6 @@ export function decompressorOf(environment: Environment): Decompressor | undefin
  * write transaction.
  */
 export function openCompressor(environment: Environment): Compressor {
-  requireZstd();
   const local = environment.tables.get("local") as BinaryDatabase;
   const compressor = new Compressor({
     get: (key) => readRecord(local, "local", key),
@@ -63,6 +61,5 @@ function attachDecompressor({ tables }: Environment): void {
   const read = (key: Buffer): Buffer | undefined =>
     readRecord(tables.get("local") as BinaryDatabase, "local", key);
   if (read(dictionaryKey(0)) === undefined) return;
-  requireZstd();
   (tables.get("key") as BinaryDatabase).decompressor ??= new Decompressor(read);
 }

@@ -48,8 +48,8 @@ const valueEncoder = {
 
 /**
  * Copies a value out of lmdb-js's reused read buffer or the memory map. The read buffer's `length`
- * is that of the value, but the buffer is really longer, and `Buffer.copy` in Node.js 20 would
- * ignore that `length`. The copy therefore uses a new view of the exact size.
+ * is that of the value, but the buffer is really longer, and native code ignores that
+ * `length`. The copy therefore uses a new view of the exact size.
  */
 export function copyOf(
   source: Uint8Array,

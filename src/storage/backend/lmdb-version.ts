@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { getAsset, isSea } from "node:sea";
 import { BackendFailed } from "./errors.ts";
 
-const VERSION = "3.5.9";
+const VERSION = "3.5.12";
 
 let installed: string | undefined;
 

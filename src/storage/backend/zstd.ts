@@ -5,9 +5,7 @@
  * `node:zlib`. Both produce the same frames, but `node:zlib` reloads the dictionary for each value,
  * which costs several times as much as the compression.
  */
-import { createRequire } from "node:module";
-import type * as Zlib from "node:zlib";
-import { BackendFailed } from "./errors.ts";
+import zlib from "node:zlib";
 import { bindNative, type NativeLibrary } from "#native";
 
 const LEVEL = 3;
@@ -49,30 +47,6 @@ export function openZstd(dictionary: Buffer): Zstd {
   native ??= { functions: bindNative(SIGNATURES)?.functions };
   const { functions } = native;
   return functions === undefined ? portableZstd(dictionary) : new NativeZstd(functions, dictionary);
-}
-
-/**
- * Throws BackendFailed if this Node.js cannot use zstd with dictionaries, either natively or
- * through `node:zlib`. Without this check, intact records would be reported as corrupt.
- */
-export function requireZstd(): void {
-  native ??= { functions: bindNative(SIGNATURES)?.functions };
-  if (native.functions !== undefined) return;
-  // This value has no repeated bytes, so it shrinks only if the dictionary is really used.
-  const value = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
-  const isUsable =
-    "zstdCompressSync" in loadZlib() &&
-    portableZstd(value).compress(value, Buffer.alloc(value.length / 2)) !== undefined;
-  if (isUsable) return;
-  throw new BackendFailed(
-    `Node.js ${process.version} lacks the zstd dictionaries that value compression needs; ` +
-      "use Node.js 24.6 or newer",
-    "UNSUPPORTED",
-  );
-}
-
-function loadZlib(): typeof Zlib {
-  return createRequire(import.meta.url)("node:zlib") as typeof Zlib;
 }
 
 interface Handles {
@@ -132,7 +106,6 @@ function allocated(pointer: number | bigint): number | bigint {
 }
 
 export function portableZstd(dictionary: Buffer): Zstd {
-  const zlib = loadZlib();
   const params = { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL };
   return {
     compress: (value, target) => {

@@ -60,7 +60,7 @@ export async function bundlePackages(directory) {
       outfile: join(directory, file),
       bundle: true,
       platform: "node",
-      target: "node24",
+      target: "node26",
       external: ["*.node", "*.wasi.cjs", "@node-rs/crc32-*", "bun:ffi"],
       plugins: [withoutMessagePackAddon],
       banner: { js: FUNCTION_START + relocation },

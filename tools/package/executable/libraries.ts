@@ -47,7 +47,7 @@ export async function bundleLibraries(
       outfile: join(directory, fileOf(name)),
       bundle: true,
       platform: "node",
-      target: "node24",
+      target: "node26",
       // Without esbuild's own condition "module": an installed tree lacks the copies for bundlers.
       conditions: [],
       external: ["addon:*", "bun:ffi"],

@@ -1,5 +1,4 @@
 /** `client.guard`: configuration that a program may act on only while it is provably fresh. */
-import { withResolvers } from "#base";
 import type { Timer } from "#io";
 import { checkedOnRead, offAbort, onAbort } from "../abort.ts";
 import { shareAcrossCopies } from "../error.ts";
@@ -95,7 +94,7 @@ export class Guard {
   readonly #namespace: string;
   readonly #abort = new AbortController();
   readonly #signal = checkedOnRead(AbortSignal.any([this.#abort.signal]), () => void this.#check());
-  readonly #opened = withResolvers<Guard>();
+  readonly #opened = Promise.withResolvers<Guard>();
   #permit: Permit | undefined = undefined;
   #giveUpAtMs: number;
   #graceTimer: Timer | undefined = undefined;

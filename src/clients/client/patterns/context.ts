@@ -22,9 +22,6 @@ export interface PatternContext {
 /**
  * Returns a controller that is also aborted by `signal` and by closing the client. Abort it when
  * the work is done, which detaches it from both.
- *
- * `AbortSignal.any` is not used because on Node.js 20 each call leaks memory for as long as
- * `signal` lives.
  */
 export function scopeOf(core: Core, signal: AbortSignal | undefined): AbortController {
   const scope = new AbortController();

@@ -2,7 +2,7 @@
  * Runs one client's updates of a key one at a time, in call order. This is only an optimization: it
  * keeps the updates from conflicting with each other.
  */
-import { assert, type Key, withResolvers } from "#base";
+import { assert, type Key } from "#base";
 import { Code } from "#errors";
 import type { Timer, Timers } from "#io";
 import { ClientError } from "../error.ts";
@@ -39,7 +39,7 @@ export class Turns {
     }
     this.#count += 1;
     const ready = Promise.all(keys.flatMap((key) => this.#last.get(key) ?? []));
-    const ended = withResolvers<void>();
+    const ended = Promise.withResolvers<void>();
     const over = Promise.all([ready, ended.promise]).then(() => {
       for (const key of keys) if (this.#last.get(key) === over) this.#last.delete(key);
     });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parse } from "yaml";
 import { plain } from "../paint.ts";
 import { prettyValue } from "../pretty.ts";
@@ -112,7 +112,7 @@ test("Kubernetes: an encrypted value → its provider and key; a truncated one �
   assert.match(shown(POD.subarray(0, 40)), /not valid protobuf\n00000000 {2}6b 38 73 00/);
 });
 
-test("Kubernetes: any text → YAML 1.1 and 1.2 read the same text back", () => {
+test("Kubernetes: any text → YAML 1.1 and 1.2 read the same text back", async () => {
   const characters = Array.from("aeyxT01.-_:# \n\t\r'\"|>{[*é\u001b\u0085\u2028");
   const parts = [...characters, "null", "2001-01-01", ".inf"];
   const text = fc.string({ unit: fc.constantFrom(...parts), maxLength: 6 });
@@ -124,17 +124,17 @@ test("Kubernetes: any text → YAML 1.1 and 1.2 read the same text back", () => 
       assert.deepEqual(parse(`${yaml}\n`, { version }).data, { [key]: value }, yaml);
     }
   });
-  fc.assert(isExact, { seed: 1, numRuns: 300 });
+  await fc.assert(isExact, { seed: 1, numRuns: 300 });
 });
 
-test("Kubernetes: damaged bytes → never an exception or a control character", () => {
+test("Kubernetes: damaged bytes → never an exception or a control character", async () => {
   const edits = fc.array(fc.tuple(fc.nat(POD.length - 1), fc.nat(255)), { maxLength: 4 });
   const isShown = fc.property(edits, (changes) => {
     const value = Buffer.from(POD);
     for (const [at, byte] of changes) value[at] = byte;
     assert.doesNotMatch(shown(value).replaceAll("\n", ""), /\p{Cc}/u);
   });
-  fc.assert(isShown, { seed: 1, numRuns: 500 });
+  await fc.assert(isShown, { seed: 1, numRuns: 500 });
   const deep = one(7, one(1, `${"[".repeat(20_000)}${"]".repeat(20_000)}`));
   const late = one(1, Number.MAX_SAFE_INTEGER);
   assert.match(shown(stored("v1", "Pod", [1, message([8, late], [17, deep])])), /"\[\[[^]*8:/);

@@ -4,7 +4,6 @@
  */
 import { createHash } from "node:crypto";
 import type { Transform } from "node:stream";
-// Node.js 20, which can embed a member, has no zstd: named imports would fail to load there.
 import zlib from "node:zlib";
 import { errorText, freeBuffer } from "#base";
 import { withChecksum } from "./snapshot-file.ts";

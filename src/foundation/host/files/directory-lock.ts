@@ -23,8 +23,6 @@ import {
 import { rmdir, stat, unlink } from "node:fs/promises";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
-// Pinned to 1.5: from 1.6 on, loading it crashes Node.js 20, which the library supports.
-// @ts-expect-error That version has no type declarations.
 import { tryLock } from "fs-native-extensions";
 import { DATA_NAMES } from "#io";
 import { unlessCode } from "#base";

@@ -8,7 +8,6 @@
  */
 import type { LookupAddress, LookupOptions } from "node:dns";
 import type { LookupFunction } from "node:net";
-import { withResolvers } from "#base";
 
 /** If a DNS lookup takes longer than this, the name's previous addresses are used. */
 const WAIT_MS_MAX = 500;
@@ -71,7 +70,7 @@ export class NameLookup {
   }
 
   #begin(name: string): Promise<readonly LookupAddress[]> {
-    const { promise, resolve, reject } = withResolvers<readonly LookupAddress[]>();
+    const { promise, resolve, reject } = Promise.withResolvers<readonly LookupAddress[]>();
     this.#running.set(name, promise);
     this.#system(name, { all: true }, (error, addresses) => {
       this.#running.delete(name);

@@ -7,22 +7,18 @@ import type { Compressor } from "#io";
 const WINDOW_LOG_MAX = 21;
 const OUTPUT_BYTES = 64 * 1024;
 
-function zstd(): Compressor {
-  const compress = promisify(zlib.zstdCompress);
-  const decompress = promisify(zlib.zstdDecompress);
-  const { ZSTD_c_compressionLevel: level, ZSTD_d_windowLogMax: windowLog } = zlib.constants;
-  return {
-    compress: (bytes) => compress(bytes, { chunkSize: OUTPUT_BYTES, params: { [level]: 1 } }),
-    decompress: (frame, bytesMax) =>
-      decompress(frame, {
-        // Make the chunk one byte larger than the largest result, so that zlib needs only one
-        // buffer and one trip to the thread pool.
-        chunkSize: Math.max(OUTPUT_BYTES, bytesMax + 1),
-        maxOutputLength: bytesMax,
-        params: { [windowLog]: WINDOW_LOG_MAX },
-      }),
-  };
-}
+const compress = promisify(zlib.zstdCompress);
+const decompress = promisify(zlib.zstdDecompress);
+const { ZSTD_c_compressionLevel: level, ZSTD_d_windowLogMax: windowLog } = zlib.constants;
 
-/** The zstd compressor. Undefined on Node.js 20, which can embed a member but has no zstd. */
-export const systemCompressor: Compressor | undefined = "zstdCompress" in zlib ? zstd() : undefined;
+export const systemCompressor: Compressor = {
+  compress: (bytes) => compress(bytes, { chunkSize: OUTPUT_BYTES, params: { [level]: 1 } }),
+  decompress: (frame, bytesMax) =>
+    decompress(frame, {
+      // Make the chunk one byte larger than the largest result, so that zlib needs only one
+      // buffer and one trip to the thread pool.
+      chunkSize: Math.max(OUTPUT_BYTES, bytesMax + 1),
+      maxOutputLength: bytesMax,
+      params: { [windowLog]: WINDOW_LOG_MAX },
+    }),
+};

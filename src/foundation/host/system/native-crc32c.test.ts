@@ -1,15 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32c, Prng } from "#base";
 import { IS_LINUX, loadNativeCrc32c } from "../index.ts";
 
 const skip = !IS_LINUX && "the addon is used on Linux only";
 
-test("native CRC-32C: any seed, alignment and length → the result of JavaScript", { skip }, () => {
+test("native CRC-32C: any seed, alignment and length → the result of JavaScript", {
+  skip,
+}, async () => {
   const plain = new Prng(1).bytes(120_000);
   const shared = Buffer.from(new SharedArrayBuffer(plain.length)).fill(plain);
-  const inputs = fc.sample(
+  const inputs = await fc.sample(
     fc.record({
       seed: fc.integer({ min: -(2 ** 31), max: 2 ** 32 - 1 }),
       memory: fc.constantFrom(plain, shared),
