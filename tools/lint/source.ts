@@ -77,7 +77,7 @@ function blank(text: string): string {
 function strip(text: string, keepsLiterals: boolean): string {
   let out = "";
   let from = 0;
-  for (let i = 0; i < text.length; ) {
+  for (let i = 0; i < text.length;) {
     const span = spanAt(text, i);
     if (span === undefined) {
       i++;

@@ -96,7 +96,7 @@ test("gateway: random responses, split into random chunks, match protobuf's JSON
       const bytes = Buffer.from(toBinary(method.output, message));
       const encoder = new ProtoToJson(methodTypes(path).response, bytes.length);
       let text = "";
-      for (let at = 0; !encoder.isComplete; ) {
+      for (let at = 0; !encoder.isComplete;) {
         text += encoder.push(bytes.subarray(at, (at += prng.pick([1, 2, 7, 1000]))));
       }
       assert.deepEqual(

@@ -278,7 +278,7 @@ function* sendRest(
   writer: ByteWriter,
   count: number,
 ): Read {
-  for (let left = count; left > 0; ) {
+  for (let left = count; left > 0;) {
     yield* prepared(cursor);
     writer.reset();
     const { records } = encodeSlice(cursor, writer, left);

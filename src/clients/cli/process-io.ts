@@ -36,7 +36,7 @@ export function processIo(): CliIo {
 /** Writes all of `data`, blocking if needed. If the pipe is closed, exits as if by SIGPIPE. */
 function write(descriptor: number, data: string | Uint8Array): void {
   const bytes = typeof data === "string" ? Buffer.from(data, "utf8") : data;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     try {
       at += writeSync(descriptor, bytes, at);
     } catch (error) {
@@ -90,8 +90,8 @@ async function readPassword(prompt: string): Promise<string> {
     };
     const take = (text: string): void => {
       for (const letter of text) {
-        if (letter === "\r" || letter === "\n") return end(), resolve(typed);
-        if (letter === "\u0003") return end(), reject(new Error("interrupted"));
+        if (letter === "\r" || letter === "\n") return (end(), resolve(typed));
+        if (letter === "\u0003") return (end(), reject(new Error("interrupted")));
         if (letter === "\u0015")
           typed = ""; // Ctrl-U
         else if (letter === "\u007f" || letter === "\b") typed = typed.replace(/.$/su, "");

@@ -98,7 +98,7 @@ export class Core implements CallContext {
     checkTimeout(timeoutMs);
     const waitMs = this.options.waitsForQuota ? QUOTA_WAIT_MS_MAX : timeoutMs;
     const quotaEndMs = this.clock.monotonicMs() + Math.min(waitMs, QUOTA_WAIT_MS_MAX);
-    for (let logins = 0, moves = 1; ; ) {
+    for (let logins = 0, moves = 1; ;) {
       const stream = await this.stream(method, { ...options, failFast });
       try {
         await stream.send(request);

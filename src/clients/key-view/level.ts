@@ -59,7 +59,7 @@ export function keyReaderOf(client: Client, timeoutMs: number): KeyReader & Size
     count: async (from, to) => (await range(from, to, { countOnly: true })).count,
     bytes: async (from, to) => {
       let bytes = 0;
-      for (let at = from; ; ) {
+      for (let at = from; ;) {
         const { kvs, more } = await range(at, to, { limit: SIZED_KEYS });
         for (const { key, value } of kvs) bytes += key.length + value.length;
         const last = kvs.at(-1);

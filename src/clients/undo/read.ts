@@ -75,7 +75,7 @@ export async function* readPairs(
 ): AsyncGenerator<Pair, undefined> {
   const end = span.to === "" ? { fromKey: true } : { rangeEnd: bytesOf(span.to) };
   let limit = PAGE.keysFirst;
-  for (let from = span.from; ; ) {
+  for (let from = span.from; ;) {
     const page = await client.kv
       .get(bytesOf(from), { ...options, ...request, ...end, limit })
       .catch((error: unknown) => {

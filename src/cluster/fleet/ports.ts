@@ -39,8 +39,7 @@ export interface AgentSettings {
 }
 
 export type Start =
-  | { readonly kind: "resume" | "bootstrap" }
-  | Extract<StartMode, { kind: "join" }>;
+  { readonly kind: "resume" | "bootstrap" } | Extract<StartMode, { kind: "join" }>;
 
 /** The host could not restore its backups, and is still empty. Its report says why. */
 export class RestoreWithdrawn extends Error {}

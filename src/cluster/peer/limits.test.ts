@@ -157,7 +157,7 @@ class SlowLink extends Valve {
   }
 
   take(count: number): void {
-    for (let left = count; left > 0 && this.#left.length > 0; ) {
+    for (let left = count; left > 0 && this.#left.length > 0;) {
       const taken = Math.min(left, this.#left[0] as number);
       left -= taken;
       this.#left[0] = (this.#left[0] as number) - taken;

@@ -75,7 +75,7 @@ export async function* decodeBlocks(
   let block: Block | undefined;
   let filled = 0;
   for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const wanted = block?.sentBytes ?? HEAD_BYTES;
       const part = chunk.subarray(at, at + wanted - filled);
       if (block?.isPlain === true) yield part;

@@ -23,7 +23,7 @@ export function quote(value: string | Uint8Array): string {
   const plain = bytes.toString("latin1");
   if (PLAIN.test(plain)) return `"${plain}"`;
   let out = '"';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = runeLength(bytes, at);
     if (length === 0) {
       out += `\\x${(bytes[at] as number).toString(16).padStart(2, "0")}`;

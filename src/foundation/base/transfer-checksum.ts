@@ -42,7 +42,7 @@ export class TransferChecksum {
   }
 
   update(bytes: Uint8Array): this {
-    for (let lo = 0; lo < bytes.length; ) {
+    for (let lo = 0; lo < bytes.length;) {
       const part = bytes.subarray(lo, lo + LINK_BYTES - (this.offset % LINK_BYTES));
       this.#next.update(part);
       lo += part.length;

@@ -64,7 +64,7 @@ test("Scheduler: requests beyond the budget wait, and a modest client's goes fir
 test("Scheduler: turns are short only while a light client is seen beside heavy ones", () => {
   const { loop, scheduler, submit, list, iterate } = setUp();
   const runFor = (ms: number): void => {
-    for (const endMs = loop.nowMs + ms; loop.nowMs < endMs; ) iterate();
+    for (const endMs = loop.nowMs + ms; loop.nowMs < endMs;) iterate();
   };
   for (let count = 0; count < 40; count += 1) list(clientOf("lister", count % 4));
   runFor(1_000);

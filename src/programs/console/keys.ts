@@ -159,7 +159,7 @@ async function historyOf(
   newest: KeyValue | undefined,
 ): Promise<{ versions: KeyValue[]; end: KeyView["end"] }> {
   const versions: KeyValue[] = [];
-  for (let kv = newest; kv !== undefined; ) {
+  for (let kv = newest; kv !== undefined;) {
     versions.push(kv);
     if (kv.modRevision === kv.createRevision) break;
     if (versions.length === VERSIONS_MAX) return { versions, end: "more" };

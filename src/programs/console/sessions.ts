@@ -10,8 +10,7 @@ const SESSIONS_MAX = 64;
 const PENDING_LOGINS_MAX = 4;
 
 export type Auth =
-  | { readonly mode: "none" | "cluster" }
-  | { readonly mode: "token"; readonly token: string };
+  { readonly mode: "none" | "cluster" } | { readonly mode: "token"; readonly token: string };
 
 export interface SessionOptions {
   readonly auth: Auth;

@@ -84,7 +84,7 @@ async function copyBytes(
     target = await hostDisk.open(into, "create");
     const sizeBytes = await source.size();
     const chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES);
-    for (let offset = 0; offset < sizeBytes; ) {
+    for (let offset = 0; offset < sizeBytes;) {
       const count = await source.read(chunk, offset);
       if (count === 0) break;
       await target.write(chunk.subarray(0, count), offset);

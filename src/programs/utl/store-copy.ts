@@ -31,7 +31,7 @@ export function updateCopy(path: string, copy: string): Promise<void> {
 
 async function copyChanges(from: FileHandle, to: FileHandle): Promise<void> {
   const [wanted, found] = [Buffer.alloc(BLOCK_BYTES), Buffer.alloc(BLOCK_BYTES)];
-  for (let position = 0; ; ) {
+  for (let position = 0; ;) {
     const [source, target] = await Promise.all([
       from.read(wanted, { position }),
       to.read(found, { position }),

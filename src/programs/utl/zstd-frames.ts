@@ -20,7 +20,7 @@ export interface FrameRange {
  * when the ranges are decompressed.
  */
 export async function* zstdFrames(file: OpenFile, size: number): AsyncGenerator<FrameRange> {
-  for (let start = 0; start < size; ) {
+  for (let start = 0; start < size;) {
     const head = await bytesAt(file, start, 8);
     const magic = head.readUInt32LE(0);
     if (magic >>> 4 === SKIPPABLE_MAGIC) {

@@ -45,7 +45,7 @@ test("MessageReader: any split of the input yields the same messages and frees a
     const budget = new BufferBudget(1 << 20);
     const reader = new MessageReader(1 << 20, budget, "");
     const received: Buffer[] = [];
-    for (let lo = 0; lo < bytes.length; ) {
+    for (let lo = 0; lo < bytes.length;) {
       const hi = Math.min(bytes.length, lo + 1 + prng.below(prng.chance(0.5) ? 8 : 50_000));
       received.push(...readAll(reader, bytes, lo, hi));
       lo = hi;

@@ -152,7 +152,7 @@ function run(seed: number): void {
   for (let count = 5 + prng.below(40); count > 0; count -= 1) parts.push(frames(prng, nextId));
   const bytes = Buffer.concat(parts);
   if (prng.chance(0.2)) bytes[60 + prng.below(bytes.length - 60)] = prng.below(256);
-  for (let at = 0; at < bytes.length && !theirs.isClosed; ) {
+  for (let at = 0; at < bytes.length && !theirs.isClosed;) {
     const next = Math.min(bytes.length, at + 1 + prng.below(prng.chance(0.5) ? 60 : 30_000));
     mine.write(bytes.subarray(at, next));
     mine.deliver();

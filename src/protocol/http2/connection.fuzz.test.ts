@@ -109,7 +109,7 @@ function run(role: "server" | "client", seed: number): void {
   } else {
     recorder.onRequest = (stream) => answer(http2, stream, prng);
   }
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const next = Math.min(bytes.length, at + 1 + prng.below(prng.chance(0.5) ? 40 : 20_000));
     http2.receive(Buffer.from(bytes.subarray(at, next)), at);
     at = next;

@@ -653,7 +653,7 @@ export class Http2Connection<C> {
 
   #writeLongHeaderBlock(id: number, block: Uint8Array, endFlag: number): void {
     let type = FRAME_HEADERS | endFlag;
-    for (let lo = 0; lo < block.length; ) {
+    for (let lo = 0; lo < block.length;) {
       const hi = Math.min(block.length, lo + this.#sender.frameBytesMax);
       const at = this.output.frame(
         hi - lo,

@@ -172,7 +172,7 @@ export class Raft {
     const { log } = this;
     const hi = log.lastIndex() + 1;
     let lastChange = 0;
-    for (let lo = log.committed + 1; lo < hi; ) {
+    for (let lo = log.committed + 1; lo < hi;) {
       const page = log.slice(lo, hi, SCAN_PAGE_BYTES);
       assert(typeof page !== "string", "raft: storage must keep uncommitted entries");
       for (const { index } of page.filter(isConfChange)) {

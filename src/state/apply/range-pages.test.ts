@@ -37,7 +37,7 @@ test("range at an old revision: long runs of later keys → passed in several st
 
     const tx = store.begin();
     const paged = { keys: [] as string[], pauses: 0 };
-    for (const pages = new RangePages(tx, query); !pages.isAtEnd; ) {
+    for (const pages = new RangePages(tx, query); !pages.isAtEnd;) {
       paged.keys.push(...pages.next().map(({ key }) => key));
       paged.pauses += Number(pages.isCut);
     }

@@ -231,7 +231,7 @@ export function* executeDelete(
     prevKvs = (yield* records.range(tx, { ...emptyRangeRequest(), key, rangeEnd })).kvs;
   }
   let deleted = 0;
-  for (let from = key; ; ) {
+  for (let from = key; ;) {
     const keysMax = budget.left;
     yield* waitFor(tx.prefetchDelete(from, rangeEnd, keysMax));
     const keys = tx.deleteRange(from, rangeEnd, keysMax);

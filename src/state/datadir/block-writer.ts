@@ -26,7 +26,7 @@ export class BlockWriter {
 
   /** Copies the chunk. Rejects if an earlier block could not be written. */
   async write(chunk: Buffer): Promise<void> {
-    for (let lo = 0; lo < chunk.length; ) {
+    for (let lo = 0; lo < chunk.length;) {
       const free = BLOCK_BYTES - this.#used;
       const count = chunk.copy(this.#filling, this.#used, lo, lo + free);
       lo += count;

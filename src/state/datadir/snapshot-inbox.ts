@@ -251,7 +251,7 @@ async function catchUp(
   endOffset: number,
 ): Promise<void> {
   const bytes = Buffer.allocUnsafeSlow(Math.min(READ_BYTES, endOffset));
-  for (let { offset } = checksum; offset < endOffset; ) {
+  for (let { offset } = checksum; offset < endOffset;) {
     const wanted = Math.min(bytes.length, endOffset - offset);
     const count = await file.read(bytes.subarray(0, wanted), offset);
     if (count === 0) throw new ArrivalRefused(`the partial file has shrunk to ${offset} bytes`);

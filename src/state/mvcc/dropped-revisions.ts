@@ -78,7 +78,7 @@ export class DroppedRevisions {
     const history = this.#history;
     if (this.#order.length === 0) this.#order = [...this.#heads.keys()].sort((a, b) => b - a);
     let groupingLeft = max * GROUPED_PER_RECORD;
-    for (let budget = max; budget > 0; ) {
+    for (let budget = max; budget > 0;) {
       const group = this.#groupOrder.at(-1);
       if (group === undefined) {
         if (groupingLeft === 0 || this.isEmpty) return;

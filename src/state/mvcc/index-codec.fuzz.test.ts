@@ -17,7 +17,7 @@ function encoded(prng: Prng, slice: number): Buffer[] {
   const encoder = new IndexEncoder(index);
   const writer = new ByteWriter();
   const blocks: Buffer[] = [];
-  for (let hasMore = true; hasMore; ) {
+  for (let hasMore = true; hasMore;) {
     hasMore = encoder.write(writer, slice);
     blocks.push(writer.take());
   }

@@ -73,7 +73,7 @@ export class RangeCounts {
     if (base?.lo === lo) return base.count;
     const end = base === undefined ? hi : lo;
     let counted = 0;
-    for (let from = base?.lo ?? lo; ; ) {
+    for (let from = base?.lo ?? lo; ;) {
       const { count, next } = this.#index.countPart(from, end, revision, SLICE_LEAVES);
       counted += count;
       if (next === undefined) break;

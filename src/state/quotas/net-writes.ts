@@ -64,7 +64,7 @@ export function* freedUnder(
 ): Sliced<Usage> {
   const freed = { bytes: 0, keys: 0 };
   for (const { lo, hi } of disjointWithin(deletes, spanOfPrefix(prefix))) {
-    for (let from = lo; ; ) {
+    for (let from = lo; ;) {
       const limit = budget.left;
       const keys = keysIn(store, { lo: from, hi }, limit);
       yield* waitFor(prefetchKeys(store, keys));

@@ -19,13 +19,7 @@ export interface V2Node {
 }
 
 export type V2Action =
-  | "create"
-  | "set"
-  | "update"
-  | "compareAndSwap"
-  | "delete"
-  | "compareAndDelete"
-  | "expire";
+  "create" | "set" | "update" | "compareAndSwap" | "delete" | "compareAndDelete" | "expire";
 
 /** One change. Each raises the store's index by one, to `index`. */
 export interface V2Event {

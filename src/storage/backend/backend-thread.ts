@@ -70,7 +70,7 @@ function compress(request: InFile & { readonly operations: Uint8Array }): Uint8A
   const bytes = Buffer.from(buffer, byteOffset, length);
   // Write the output into the input buffer. No row grows, so unread input is never overwritten.
   let written = 0;
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const { table, isDelete, valueAt, end } = readOperation(bytes, at);
     const stored = bytes.subarray(valueAt, end);
     const row = table === KEY_TABLE && !isDelete ? compressor.compress(stored) : stored;

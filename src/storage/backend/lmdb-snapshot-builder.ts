@@ -111,7 +111,7 @@ export class SnapshotBuilder {
       if (table === "meta") {
         for (const { key, value } of this.#metaRows()) writer.row(key, value);
       } else if (table === "key") {
-        for (const scan = this.#scanRecords(false); scan.next(); ) {
+        for (const scan = this.#scanRecords(false); scan.next();) {
           writer.row(scan.key, verifiedValue(decompressor, table, scan.key, scan.stored(), true));
           if (writer.hasFull) yield* writer.takeFull();
           if (this.#endsSlice()) yield;

@@ -190,7 +190,7 @@ class Transaction {
     const capacityBytes = Math.min(bytes, SLICE_BYTES);
     let slice = new Slice(capacityBytes);
     for (const part of parts) {
-      for (let at = 0; (at = slice.fill(part, at, this.#tables)) < part.length; ) {
+      for (let at = 0; (at = slice.fill(part, at, this.#tables)) < part.length;) {
         if (!(await this.#goOn(() => slice))) return false;
         slice = new Slice(capacityBytes);
       }

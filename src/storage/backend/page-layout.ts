@@ -212,7 +212,7 @@ export function readNode(memory: Buffer, page: number, index: number): PageNode 
 export function searchPage(memory: Buffer, page: number, key: Buffer): number {
   // The first child has no key of its own and covers everything below the second key.
   let low = 1;
-  for (let high = nodeCount(memory, page); low < high; ) {
+  for (let high = nodeCount(memory, page); low < high;) {
     const middle = (low + high) >>> 1;
     const at = nodeAt(memory, page, middle);
     const keyAt = at + NODE_HEADER_BYTES;

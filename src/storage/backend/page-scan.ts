@@ -117,7 +117,7 @@ export class PageScan {
   #readWindow(): PageNode[] {
     const rows: PageNode[] = [];
     const pagesMax = this.#pagesRead + this.#windowPages;
-    for (let bytes = 0; this.#pagesRead < pagesMax && bytes < WINDOW.overflowBytes; ) {
+    for (let bytes = 0; this.#pagesRead < pagesMax && bytes < WINDOW.overflowBytes;) {
       const row = this.#rows.next().value;
       if (row === undefined) break;
       rows.push(row);

@@ -26,7 +26,7 @@ export function keyAfter(key: Buffer): Buffer {
 
 /** Yields the rows with lo <= key < hi. Blocks the event loop, so use it only to open a store. */
 export function* scanAll(source: RowSource, table: Table, lo = FIRST_KEY, hi?: Buffer) {
-  for (let from = lo; ; ) {
+  for (let from = lo; ;) {
     const rows = source.scan(table, from, hi, SLICE_ROWS, SLICE_BYTES);
     const last = rows.at(-1);
     if (last === undefined) return;
@@ -41,7 +41,7 @@ export async function* scanInSlices(
   table: Table,
   { pause, prefetcher, lo = FIRST_KEY, sliceBytes = SLICE_BYTES }: ScanOptions,
 ): AsyncGenerator<Row[], undefined> {
-  for (let from = lo; ; ) {
+  for (let from = lo; ;) {
     if (table === "key") await prefetcher?.prefetchScan(from, SLICE_ROWS, sliceBytes);
     const rows = source.scan(table, from, undefined, SLICE_ROWS, sliceBytes);
     const last = rows.at(-1);

@@ -42,7 +42,7 @@ export async function listObjects(
     "max-keys": String(PAGE_KEYS),
   };
   const first: Query = after === undefined ? {} : { "start-after": prefix + after };
-  for (let page: Query | undefined = first; page !== undefined; ) {
+  for (let page: Query | undefined = first; page !== undefined;) {
     const query: Query = { ...base, ...page };
     const request = { method: "GET", key: "", query, permission: "s3:ListBucket", signal } as const;
     page = await client.call(request, (reply) => {
@@ -95,7 +95,7 @@ export async function listUploads(
   const seen = new Set<string>();
   const permission = "s3:ListBucketMultipartUploads";
   let filter = prefix;
-  for (let page: Query | undefined = {}; page !== undefined; ) {
+  for (let page: Query | undefined = {}; page !== undefined;) {
     const query: Query = { uploads: "", prefix: filter, ...page };
     page = await client.call({ method: "GET", key: "", query, permission, signal }, (reply) => {
       const root = documentOf(reply, "ListMultipartUploadsResult");

@@ -103,7 +103,7 @@ export async function readSettingsFile(path: string): Promise<Buffer> {
   const endMs = performance.now() + PIPE_WAIT_MS_MAX;
   const chunks: Buffer[] = [];
   try {
-    for (let bytes = 0; bytes <= FILE_BYTES_MAX; ) {
+    for (let bytes = 0; bytes <= FILE_BYTES_MAX;) {
       const read = await file.read().catch((error: NodeJS.ErrnoException) => {
         if (error.code !== "EAGAIN" || performance.now() > endMs) throw error;
         return sleep(holdingTimers, PIPE_POLL_MS).then(() => undefined);

@@ -64,7 +64,7 @@ export class Upload {
     let filled = 0;
     for await (const chunk of chunks) {
       this.#cancelled.signal.throwIfAborted();
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         if (filled === this.#partBytes) {
           buffer = await this.#exchange(buffer);
           filled = 0;

@@ -213,7 +213,7 @@ class ChunkWriter {
   }
 
   zeros(count: number): void {
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       const take = Math.min(left, this.#chunkBytes - this.#used);
       this.#chunk.fill(0, this.#used, this.#used + take);
       left -= take;

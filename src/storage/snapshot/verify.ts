@@ -72,7 +72,7 @@ async function digestOf(
   hash: StreamHash,
 ): Promise<Uint8Array> {
   const bytes = Buffer.allocUnsafeSlow(READ_BYTES);
-  for (let offset = 0; offset < dbBytes; ) {
+  for (let offset = 0; offset < dbBytes;) {
     const read = await file.read(bytes.subarray(0, Math.min(READ_BYTES, dbBytes - offset)), offset);
     if (read === 0) break;
     hash.update(bytes.subarray(0, read));

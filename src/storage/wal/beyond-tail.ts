@@ -56,7 +56,7 @@ async function nonZeroRange(
   const window = alignedBuffer(WINDOW_BYTES);
   let lo = Number.MAX_SAFE_INTEGER;
   let hi = 0;
-  for (let base = offset - (offset % WINDOW_BYTES); ; ) {
+  for (let base = offset - (offset % WINDOW_BYTES); ;) {
     const known = await (file.readUncached?.(window, base) ?? file.read(window, base));
     if (known === 0) break;
     if (base < offset) window.fill(0, 0, offset - base);

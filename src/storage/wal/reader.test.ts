@@ -26,10 +26,7 @@ import {
 import { segmentName } from "./segment.ts";
 
 type Item =
-  | { metadata: WalMetadata }
-  | { entry: Entry }
-  | { state: HardState }
-  | { snapshot: WalSnapshot };
+  { metadata: WalMetadata } | { entry: Entry } | { state: HardState } | { snapshot: WalSnapshot };
 
 /** A log with just these records, in one segment. */
 async function logOf(items: readonly Item[], firstIndex = 0): Promise<SimulatedDisk> {

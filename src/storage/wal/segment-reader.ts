@@ -235,7 +235,7 @@ export class SegmentReader {
   async #zeroFrom(offset: number): Promise<number> {
     const bytes = Buffer.allocUnsafeSlow(WINDOW_BYTES);
     let zeroFrom = offset;
-    for (let at = offset; at < this.#sizeBytes; ) {
+    for (let at = offset; at < this.#sizeBytes;) {
       const count = await this.#file.read(bytes, at);
       if (count === 0) break;
       let last = count;

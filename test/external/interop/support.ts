@@ -52,7 +52,7 @@ export function testMethods(): Map<string, Method> {
           let left = Number(request.toString());
           call.beginMessage(left);
           const more = (): void => {
-            for (let isOpen = true; isOpen && left > 0; ) {
+            for (let isOpen = true; isOpen && left > 0;) {
               const chunk = Buffer.alloc(Math.min(left, 100_000), 0x62);
               left -= chunk.length;
               isOpen = call.sendChunk(chunk);

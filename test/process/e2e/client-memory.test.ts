@@ -74,7 +74,7 @@ test("client memory: a host has used up its share → its streams and waits are 
   t.after(() => leakers.forEach((leaker) => leaker.close()));
   for (const leaker of leakers) {
     const { ask } = watchesOf(leaker);
-    for (let bytes = LARGE_KEY.length; bytes >= 1; ) {
+    for (let bytes = LARGE_KEY.length; bytes >= 1;) {
       if ((await ask({ create: { key: LARGE_KEY.subarray(0, bytes) } })).canceled) bytes >>= 3;
     }
   }

@@ -340,7 +340,7 @@ export async function check(site: Site, mishaps: readonly Mishap[] = []): Promis
 /** Nothing happens to the cluster for so long, and no finding may come. */
 export async function staysGreen(site: Site, seconds: number): Promise<void> {
   site.record(`for i in $(seq ${seconds}); do holdfast health --strict; sleep 1; done`);
-  for (const since = performance.now(); performance.now() - since < seconds * 1_000; ) {
+  for (const since = performance.now(); performance.now() - since < seconds * 1_000;) {
     const health = await site.health();
     const findings = findingsOf(site, health).filter(
       ({ state }) => !AFTER_ELECTIONS.includes(state),

@@ -45,7 +45,7 @@ test(`sites: ${STEADY_SECONDS} s of writes at all sites → no election or repai
   for (const member of cluster.members) await put(member, "first");
   const before = [await termsOf(cluster), await identitiesOf(cluster)];
   const keys = ["first"];
-  for (const endMs = performance.now() + STEADY_SECONDS * 1_000; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + STEADY_SECONDS * 1_000; performance.now() < endMs;) {
     const key = `key-${keys.length}`;
     await put(cluster.member(keys.length % 3), key);
     keys.push(key);

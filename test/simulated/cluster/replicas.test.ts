@@ -155,7 +155,7 @@ test("replica: its lag grows while it is cut off, slow or restarted, and it has 
   const acknowledged: { atMs: number; revision: number }[] = [];
   /** Writes for `ms`, and returns the lag. */
   const lagAfter = async (ms: number): Promise<number> => {
-    for (const endMs = cluster.nowMs + ms; cluster.nowMs < endMs; ) {
+    for (const endMs = cluster.nowMs + ms; cluster.nowMs < endMs;) {
       const revision = await cluster.settled(cluster.putOn(leader, "k", "v"));
       acknowledged.push({ atMs: cluster.nowMs, revision });
       await cluster.run(50);

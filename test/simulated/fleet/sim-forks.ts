@@ -173,7 +173,7 @@ export class ForkingFleet implements World {
     const { cluster } = this;
     const operator = this.#operator;
     const endMs = cluster.nowMs + WAIT_MS_MAX;
-    for (let steadyMs = 0; steadyMs < STEADY_MS; ) {
+    for (let steadyMs = 0; steadyMs < STEADY_MS;) {
       await cluster.run(SAMPLE_MS);
       if (cluster.invariants.mayFork) await operator.attend(kept);
       else assertNoOperatorNeeded(this);

@@ -155,7 +155,7 @@ export class WatchedFleet implements World {
   /** Waits until the fleet has converged without a finding, for several checks in a row. */
   async untilGreen(isAllowed?: (finding: Finding) => boolean): Promise<void> {
     const endMs = this.cluster.nowMs + WAIT_MS_MAX;
-    for (let green = 0; green < 5; ) {
+    for (let green = 0; green < 5;) {
       const found = await healthOf(this);
       const isWell = this.cluster.nowMs < endMs && (!isAllowed || found.findings.every(isAllowed));
       assert.ok(isWell, `${this.#scenario}:\n${textOf(found)}`);

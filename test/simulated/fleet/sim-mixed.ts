@@ -124,7 +124,7 @@ export class MixedCluster implements World {
   protected async converge(sample?: () => unknown): Promise<void> {
     const { cluster, hosts } = this;
     const startMs = cluster.nowMs;
-    for (let steadyMs = 0; steadyMs < STEADY_MS; ) {
+    for (let steadyMs = 0; steadyMs < STEADY_MS;) {
       await cluster.run(SAMPLE_MS);
       await sample?.();
       if (cluster.nowMs > startMs + ADVICE_WAIT_MS && steadyMs === 0) this.#addAgentAsAdvised();

@@ -55,7 +55,7 @@ export class SiteClients {
   ): Promise<void> {
     const cluster = this.#cluster;
     let sinceMs = cluster.nowMs;
-    for (let at = first; !this.#isStopped; ) {
+    for (let at = first; !this.#isStopped;) {
       const { node } = this.#hosts[at % this.#hosts.length] as SimulatedHost;
       const isDone = serves(node) && (await this.#succeeds(node, call));
       this.pauseMs = Math.max(this.pauseMs, cluster.nowMs - sinceMs);

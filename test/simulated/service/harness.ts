@@ -76,8 +76,7 @@ async function versionDecided(member: RaftMember, timers: Timers): Promise<void>
 const ROUNDS_MAX = 20_000;
 
 export type Answer =
-  | { readonly code: 0; readonly bytes: Buffer }
-  | { readonly code: Code; readonly message: string };
+  { readonly code: 0; readonly bytes: Buffer } | { readonly code: Code; readonly message: string };
 
 export interface ServiceOptions {
   readonly settings?: Partial<MemberSettings>;

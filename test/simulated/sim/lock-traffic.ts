@@ -143,7 +143,7 @@ export class LockTraffic {
     await this.#sleep(this.#holdMaxMs);
     this.#holds.push({ name: recipe.name, client, fromMs, untilMs: this.#cluster.nowMs });
     // After a release with an unknown outcome, a client tries again or simply goes on.
-    for (let isReleased = false; !isReleased; ) {
+    for (let isReleased = false; !isReleased;) {
       const released = await this.#ask(client, recipe.release(outcome.response));
       isReleased = "response" in released || this.#isOver || this.#prng.chance(0.3);
     }

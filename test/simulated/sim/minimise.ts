@@ -41,12 +41,12 @@ type Attempt = (candidate: Plan) => Promise<boolean>;
 /** Delta debugging: leaves out halves, then quarters, and so on down to single faults. */
 async function dropFaults(best: () => Plan, attempt: Attempt): Promise<void> {
   if (best().faults.length > 0 && (await attempt({ ...best(), faults: [] }))) return;
-  for (let parts = 2; ; ) {
+  for (let parts = 2; ;) {
     const { faults } = best();
     if (faults.length < 2) return;
     const size = Math.ceil(faults.length / parts);
     let hasDropped = false;
-    for (let lo = 0; lo < best().faults.length; ) {
+    for (let lo = 0; lo < best().faults.length;) {
       const { faults: now } = best();
       const rest = [...now.slice(0, lo), ...now.slice(lo + size)];
       if (rest.length > 0 && (await attempt({ ...best(), faults: rest }))) hasDropped = true;

@@ -122,7 +122,7 @@ function planOutages(prng: Prng, plan: Plan): Fault[] {
   kinds.push("storeCorruption");
   if (plan.hasLocks !== true && plan.hasPatterns !== true) kinds.push(prng.pick(NOT_WITH_LOCKS));
   const faults: Fault[] = [];
-  for (let atMs = prng.below(OUTAGE_REST_MS); atMs < plan.simulatedMs; ) {
+  for (let atMs = prng.below(OUTAGE_REST_MS); atMs < plan.simulatedMs;) {
     const lengthMs = electionTimeoutMs + prng.below(OUTAGE_MS);
     faults.push({ atMs, kind: prng.pick(kinds), lengthMs, seed: prng.uint32() });
     const delayMs = Math.round((electionTimeoutMs + prng.below(lengthMs)) / 2);
@@ -278,7 +278,7 @@ function planFaults(prng: Prng, untilMs: number, kinds: readonly FaultKind[]): F
   const lengthMaxMs = prng.pick([200, restMaxMs / 2, restMaxMs]);
   const faults: Fault[] = [];
   if (kinds.length === 0) return faults;
-  for (let atMs = prng.below(restMaxMs); atMs < untilMs; ) {
+  for (let atMs = prng.below(restMaxMs); atMs < untilMs;) {
     const kind = prng.pick(kinds);
     const isLong = kind === "fallBehind" || kind === "breakSnapshot";
     const lengthMs = prng.below(isLong ? FALL_BEHIND_MS : lengthMaxMs);

@@ -125,7 +125,7 @@ export class KubernetesLoad {
   /** Lists all objects at `revision`, or at the current revision if that is 0. */
   async #list(revision: number): Promise<{ revisions: Map<string, number>; revision: number }> {
     const revisions = new Map<string, number>();
-    for (let from = PREFIX, at = revision; ; ) {
+    for (let from = PREFIX, at = revision; ;) {
       const page = await this.#client.kv.get(from, {
         rangeEnd: END,
         limit: PAGE_KEYS,

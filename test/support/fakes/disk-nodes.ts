@@ -69,7 +69,7 @@ export class FileNode {
       this.size = Math.max(this.size, offset + bytes.length);
       return;
     }
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const lo = (offset + done) % SECTOR_BYTES;
       const count = Math.min(SECTOR_BYTES - lo, bytes.length - done);
       this.change((offset + done - lo) / SECTOR_BYTES, lo, bytes.subarray(done, done + count));

@@ -13,13 +13,7 @@ import type { Disk, DiskSpaceFound, OpenFile } from "#io";
 import { DirectoryNode, FileNode, type Node, SECTOR_BYTES } from "./disk-nodes.ts";
 
 export type DiskOperation =
-  | "open"
-  | "read"
-  | "write"
-  | "writeDurable"
-  | "sync"
-  | "truncate"
-  | "rename";
+  "open" | "read" | "write" | "writeDurable" | "sync" | "truncate" | "rename";
 
 /** A bit that was changed, and what its byte became. */
 export interface Flip {

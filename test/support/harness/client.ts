@@ -14,8 +14,7 @@ export interface Refusal {
 }
 
 export type Answer<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly refusal: Refusal };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly refusal: Refusal };
 
 export interface Method<Q extends object, R extends object> {
   readonly path: string;

@@ -64,7 +64,7 @@ const FATES: Readonly<Record<string, (writes: readonly Write[], prng: Prng) => W
 /** The parts of a write that are kept or lost whole. The superblock counts as one sector. */
 function sectorsOf({ offset, data }: Write): Write[] {
   const sectors: Write[] = [];
-  for (let at = 0; at < data.length; ) {
+  for (let at = 0; at < data.length;) {
     const bytes = offset + at === SUPERBLOCK.offset ? SUPERBLOCK.bytes : SECTOR_BYTES;
     sectors.push({ offset: offset + at, data: data.subarray(at, at + bytes) });
     at += bytes;
@@ -86,7 +86,7 @@ function apply(image: string, writes: readonly Write[]): void {
 function epochsOf(log: Buffer): Epoch[] {
   const epochs: Epoch[] = [];
   let writes: Write[] = [];
-  for (let at = 0; at < log.length; ) {
+  for (let at = 0; at < log.length;) {
     const [offset, length] = [Number(log.readBigUInt64LE(at)), log.readUInt32LE(at + 8)];
     const start = at + HEADER_BYTES;
     if (length > 0) writes.push({ offset, data: log.subarray(start, start + length) });

@@ -22,7 +22,7 @@ export class StreamedFile implements ReadableFile {
   async read(into: Uint8Array, offset: number): Promise<number> {
     if (offset < this.#start) await this.close();
     this.#stream ??= this.#open();
-    for (let count = 0; ; ) {
+    for (let count = 0; ;) {
       const part = this.#chunk.subarray(
         offset + count - this.#start,
         offset + into.length - this.#start,

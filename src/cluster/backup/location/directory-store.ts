@@ -173,7 +173,7 @@ async function* readChunks(disk: Disk, path: string, offset: number): AsyncGener
   const file = await disk.open(path, "read");
   try {
     const sizeBytes = await file.size();
-    for (let at = offset; at < sizeBytes; ) {
+    for (let at = offset; at < sizeBytes;) {
       const bytes = Buffer.allocUnsafeSlow(Math.min(READ_BYTES, sizeBytes - at));
       const count = await file.read(bytes, at);
       if (count === 0) return;

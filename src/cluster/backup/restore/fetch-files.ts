@@ -74,7 +74,7 @@ async function fetchSegment(
   const source = location.read(segment.path);
   try {
     const head: Uint8Array[] = [];
-    for (let bytes = 0; bytes <= IN_MEMORY_BYTES_MAX; ) {
+    for (let bytes = 0; bytes <= IN_MEMORY_BYTES_MAX;) {
       const step = await source.next();
       if (step.done === true) return Buffer.concat(head);
       head.push(step.value);

@@ -15,7 +15,7 @@ test("LogMarks: a backlog of any length is cut into a bounded number of evenly s
   const logMarks = new LogMarks(10_000);
   for (let second = 1; second <= 100_000; second += 1) logMarks.record(markAt(second), 0);
   const steps: number[] = [];
-  for (let index = 0; ; ) {
+  for (let index = 0; ;) {
     const end = logMarks.overdueAfter(index, Infinity);
     if (end === undefined) break;
     steps.push(end.index - index);

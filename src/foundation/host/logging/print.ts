@@ -27,7 +27,7 @@ export function print(descriptor: number, text: string): void {
 /** Writes everything, waiting for a slow reader. For the output of command line tools. */
 export function printAll(descriptor: number, text: string): void {
   const bytes = Buffer.from(text, "utf8");
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     try {
       at += writeSync(descriptor, bytes, at);
     } catch (error) {

@@ -105,7 +105,7 @@ export function useChanges(prefix: Key | undefined): number {
     if (prefix === undefined) return undefined;
     const stop = new AbortController();
     const follow = async () => {
-      for (let after = 0; !stop.signal.aborted; ) {
+      for (let after = 0; !stop.signal.aborted;) {
         // If the watch fails, fall back to polling. The page's other calls will display the error.
         const seen = await call("changes", { prefix, after }, stop.signal).catch(() => undefined);
         if (stop.signal.aborted) return;

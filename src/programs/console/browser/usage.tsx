@@ -46,7 +46,7 @@ function useScan(prefix: Key): Loaded<Scan> {
     const stop = new AbortController();
     const run = async () => {
       let scan: Scan = { groups: [], remaining: 0, revision: 0 };
-      for (let from: Key | undefined = ""; from !== undefined; ) {
+      for (let from: Key | undefined = ""; from !== undefined;) {
         const request: { prefix: Key; from: Key; revision: number } = {
           prefix,
           from,

@@ -53,7 +53,7 @@ function jsonString(text: string): string {
 export function goText(bytes: Uint8Array): string {
   let out = "";
   const all = Buffer.from(bytes);
-  for (let at = 0; at < all.length; ) {
+  for (let at = 0; at < all.length;) {
     const length = runeLength(all, at);
     out += length === 0 ? "\ufffd" : all.toString("utf8", at, at + length);
     at += Math.max(1, length);

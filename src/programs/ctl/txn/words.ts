@@ -47,7 +47,7 @@ const LETTERS: Readonly<Record<string, string>> = {
 export function unquote(literal: string): string | undefined {
   if (literal.startsWith("`")) return literal.slice(1, -1);
   let out = "";
-  for (let at = 1; at < literal.length - 1; ) {
+  for (let at = 1; at < literal.length - 1;) {
     if (literal[at] !== "\\") {
       out += literal[at];
       at += 1;

@@ -105,7 +105,7 @@ export async function pagesBbolt(path: string, io: CliOutput): Promise<void> {
     const pages = await BboltPages.open(file);
     const isFree = await pages.freePages();
     io.stdout("ID       TYPE       ITEMS  OVRFLW\n======== ========== ====== ======\n");
-    for (let id = 0; id < pages.pageCount; ) {
+    for (let id = 0; id < pages.pageCount;) {
       const page = isFree(id) ? undefined : await pages.page(id);
       const type = page === undefined ? "free" : typeText(pages, page);
       const items = page === undefined ? "" : String(page.count);
@@ -141,6 +141,6 @@ export async function pageBbolt(
     };
     for (const [at, id] of ids.entries()) await show(id, at === 0);
     if (ids.length > 0) return;
-    for (let id = 0; id < pages.pageCount; ) id += 1 + (await show(id, id === 0));
+    for (let id = 0; id < pages.pageCount;) id += 1 + (await show(id, id === 0));
   });
 }

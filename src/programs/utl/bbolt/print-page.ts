@@ -34,7 +34,7 @@ export function formatterOf(format: string): Formatter {
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]*$/u;
 
 function isPrintable(bytes: Buffer): boolean {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = runeLength(bytes, at);
     if (length === 0) return false;
     at += length;

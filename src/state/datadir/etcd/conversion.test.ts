@@ -173,7 +173,7 @@ for (const [name, convert] of [
     const wanted = await imported(files);
     for (let seed = 0; seed < SEEDS; seed += 1) {
       let step = 0;
-      for (let hasCrashed = true; hasCrashed; ) {
+      for (let hasCrashed = true; hasCrashed;) {
         step += 1;
         const prng = new Prng(seed * 10_000 + step);
         const machine = await Machine.with(files);

@@ -140,7 +140,7 @@ function settle(
 ): Breach | undefined {
   const path: string[] = [];
   let world = start;
-  for (let move: Move | undefined = first; move !== undefined; ) {
+  for (let move: Move | undefined = first; move !== undefined;) {
     path.push(move.text);
     if (move.breach !== undefined) return { text: move.breach, path };
     if (path.length > STEPS_MAX) return { text: "the hosts never come to rest", path };

@@ -92,7 +92,7 @@ export class PatternTraffic {
     await cluster.settled(Promise.all(this.#running), 4 * CALM_MS);
     await cluster.run(Math.max(0, this.#wire.quietFromMs - cluster.nowMs) + 1_000);
     let problems = await cluster.settled(this.#compare());
-    for (const endMs = cluster.nowMs + CALM_MS; problems.length > 0 && cluster.nowMs < endMs; ) {
+    for (const endMs = cluster.nowMs + CALM_MS; problems.length > 0 && cluster.nowMs < endMs;) {
       problems = await cluster.settled(this.#compare());
     }
     this.#records.problems.push(...problems);
