@@ -1,4 +1,4 @@
-import { connect as connectSocket, type Socket } from "node:net";
+import { connect as connectSocket, isIP, type Socket } from "node:net";
 import type { ConnectionOptions, SecureContext } from "node:tls";
 import type { Connection } from "#io";
 import { failureOf, HostError } from "../system/host-error.ts";
@@ -38,10 +38,17 @@ function connectTls(where: ConnectionOptions, options: ConnectionOptions = NO_OP
   }
   // Always set this option: its default comes from NODE_TLS_REJECT_UNAUTHORIZED.
   const rejectUnauthorized = options.rejectUnauthorized !== false;
+  const { servername = "" } = options;
+  // TLS cannot send an address as the server's name (RFC 6066, 3), but a certificate can list it.
+  const byAddress: ConnectionOptions = {
+    servername: "",
+    checkServerIdentity: (_, certificate) => tls.checkServerIdentity(servername, certificate),
+  };
   return tls.connect({
     ...where,
     ALPNProtocols: ["h2"],
     ...options,
+    ...(isIP(servername) !== 0 && byAddress),
     rejectUnauthorized,
     secureContext,
   });

@@ -15,7 +15,11 @@ import { type AddressInfo, connect as connectSocket, createServer } from "node:n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test, type TestContext } from "node:test";
-import { connect as connectTls, type ConnectionOptions } from "node:tls";
+import {
+  connect as connectTls,
+  type ConnectionOptions,
+  createServer as createTlsServer,
+} from "node:tls";
 import { promisify } from "node:util";
 import type { Connection, Logger } from "#io";
 import { addressMismatch, type NameResolver } from "../credentials/certificate-names.ts";
@@ -531,6 +535,23 @@ test("tls: an encrypted private key → server and client both report that it is
     const url = `unixs://${pki.path("no.sock")}`;
     await assert.rejects(async () => await connect(url, { tls }), /private key is encrypted/);
   }
+});
+
+test("connect: an IP address as the server name → no name is sent, and the certificate must list it", async () => {
+  pki.issue("tunneled", "ca", "IP:10.0.0.1,IP:fd00::1");
+  const names: string[] = [];
+  await using server = createTlsServer({
+    cert: pki.read("tunneled.pem"),
+    key: pki.read("tunneled.key"),
+    SNICallback: (name, done) => (names.push(name), done(null)),
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const url = `https://localhost:${(server.address() as AddressInfo).port}`;
+  const open = (servername: string) =>
+    connect(url, { tls: { ca: pki.read("ca.pem"), servername } });
+  for (const address of ["10.0.0.1", "fd00::1"]) (await open(address)).destroy();
+  await assert.rejects(open("10.0.0.2"), /ERR_TLS_CERT_ALTNAME_INVALID/);
+  assert.deepEqual(names, []);
 });
 
 test("tls: a peer's address → matched by IP address, forward lookup or reverse lookup (TL-03)", async () => {
