@@ -3,7 +3,7 @@
  * is enough. Every member is also asked directly, because a partition may hide it from the others.
  */
 import type { ClusterReport } from "#assessment";
-import { codeOf, errorText } from "#base";
+import { codeOf, errorText, sharesUrl } from "#base";
 import type { ClusterMember } from "#client";
 import {
   absenceOf,
@@ -90,9 +90,7 @@ async function fetchAnswers(
   const reached = first.filter(({ status }) => status !== undefined);
   // If a member that the user did not list as an endpoint is reachable, this process is not behind
   // a tunnel. It should then be able to reach every member.
-  const isInside = reached.some(
-    ({ member }) => !member.clientUrls.some((url) => endpoints.includes(url)),
-  );
+  const isInside = reached.some(({ member }) => !sharesUrl(member.clientUrls, endpoints));
   const round = { listed, first, clusterReports, others: unlisted };
   const [polls, closedStandbys] = await Promise.all([
     Promise.all(first.map((poll) => pollElsewhere(reader, poll, round))),
@@ -181,7 +179,7 @@ async function pollElsewhere(
     // report.
     const known = first
       .flatMap(({ report, details }) => details?.foreign ?? foreignAddresses(report?.faults))
-      .find(({ peerUrls }) => peerUrls.some((url) => member.peerUrls.includes(url)));
+      .find(({ peerUrls }) => sharesUrl(peerUrls, member.peerUrls));
     return known === undefined ? poll : await pollMember(reader, { ...member, ...known }, listed);
   }
   // A silent member may be reachable through a tunnel, at an endpoint that no member advertises. If

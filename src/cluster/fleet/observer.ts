@@ -2,10 +2,10 @@
  * Tracks reports over time: how long each member has been down, and whether it keeps up. This runs
  * on every member, so that a new leader does not restart the --dead-after timer.
  */
-import { storePassMsMax } from "#base";
+import { sharesUrl, storePassMsMax } from "#base";
 import type { Clock } from "#io";
 import { quorumSize } from "#quorum";
-import { isSameCluster, leaderAmong, sharesUrl } from "#recovery";
+import { isSameCluster, leaderAmong } from "#recovery";
 import type { LocalMember } from "./local-member.ts";
 import {
   type FleetView,

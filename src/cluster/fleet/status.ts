@@ -1,7 +1,7 @@
 /** The fleet as operators and orchestrators see it: the JSON of `GET /fleet/status`. Pure. */
-import { compareKeys } from "#base";
+import { compareKeys, sharesUrl } from "#base";
 import { quorumSize, type ZoneTolerance, zoneTolerance } from "#quorum";
-import { type ClusterRef, isSameCluster, namesOf, sharesUrl } from "#recovery";
+import { type ClusterRef, isSameCluster, namesOf } from "#recovery";
 import { duplicatesAmong, duplicateText } from "./duplicate-ids.ts";
 import { cutOffFrom } from "./plan/links.ts";
 import { missingStandbys } from "./plan/standbys.ts";

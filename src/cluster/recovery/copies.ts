@@ -2,10 +2,11 @@
  * Decides which host runs a member when two hosts have its data, as after a machine was cloned. The
  * host at the address in the member list is preferred. Pure.
  */
+import { sharesUrl } from "#base";
 import { coverage, mayHaveWrittenAlone, standing } from "#lineage";
 import type { HostFacts, MemberFacts } from "./facts.ts";
 import { storedWritesIn } from "./forks.ts";
-import { isLeader, isSameCluster, isTakenForCopy, preferredHost, sharesUrl } from "./hosts.ts";
+import { isLeader, isSameCluster, isTakenForCopy, preferredHost } from "./hosts.ts";
 
 export type CopyDecision =
   /** Stops the member and keeps its data. */

@@ -1,4 +1,5 @@
 /** Compares the reports of hosts to find out whether their data is related or has forked. Pure. */
+import { sharesUrl } from "#base";
 import { areForked, coverage, type StoredWrites, knowsPartOf, type Lineage } from "#lineage";
 import { type ClusterRef, type HostFacts, stateOf } from "./facts.ts";
 import {
@@ -7,7 +8,6 @@ import {
   isSameCluster,
   lists,
   shareAddress,
-  sharesUrl,
   succeeds,
   voterRows,
 } from "./hosts.ts";

@@ -1,5 +1,5 @@
 /** Predicates and lookups for hosts, their clusters and their addresses. Pure. */
-import { compareKeys, peerAddressOf } from "#base";
+import { compareKeys, peerAddressOf, sharesUrl } from "#base";
 import { type Lineage, overrules } from "#lineage";
 import type { ClusterRef, HostFacts, Hosts, MemberFacts, MemberRow } from "./facts.ts";
 
@@ -53,10 +53,6 @@ export function preferredHost<Host extends HostFacts>(
   return hosts.toSorted(
     (a, b) => rank(a) - rank(b) || compareKeys(a.peerUrls.join(), b.peerUrls.join()),
   )[0];
-}
-
-export function sharesUrl(a: readonly string[], b: readonly string[]): boolean {
-  return a.some((url) => b.includes(url));
 }
 
 export function namesOf(things: readonly { readonly name: string }[]): string {
@@ -140,6 +136,7 @@ export function memberUrlsOf({ member }: HostFacts): string[] {
   return member?.members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)) ?? [];
 }
 
+/** Whether one of `urls` is a peer URL of `row`. Unlike `sharesUrl`, it ignores the scheme. */
 export function isAt(row: Pick<MemberRow, "peerUrls">, urls: readonly string[]): boolean {
   return urls.some((url) => hasAddress(row.peerUrls, url));
 }

@@ -44,7 +44,6 @@ export {
   memberUrlsOf,
   namesOf,
   preferredHost,
-  sharesUrl,
   succeeds,
 } from "./hosts.ts";
 export { hasWrongUrl, isListedByOtherCluster } from "./restored-url.ts";

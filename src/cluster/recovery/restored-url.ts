@@ -2,8 +2,9 @@
  * Recognizes a host that `snapshot restore` registered at a peer URL that is not its own. At that
  * URL it would be taken for a copy, and would accept writes beside its old cluster. Pure.
  */
+import { sharesUrl } from "#base";
 import type { HostFacts, MemberFacts } from "./facts.ts";
-import { isAt, isSameCluster, sharesUrl } from "./hosts.ts";
+import { isAt, isSameCluster } from "./hosts.ts";
 
 /** The peer URLs that a restore registers by default, or in tutorials. */
 const PLACEHOLDER_URLS = new Set(["http://localhost:2380", "https://127.0.0.1:2380"]);

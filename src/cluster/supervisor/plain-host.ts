@@ -5,7 +5,7 @@
  * Where an agent would stop its member, this one is fenced instead: it rejects clients, but can
  * still report its health.
  */
-import { assert } from "#base";
+import { assert, sharesUrl } from "#base";
 import { asideLabel, formatId, writeRejoin } from "#datadir";
 import type { Disk, Timer, Timers } from "#io";
 import { permitToDiscard } from "#lineage";
@@ -23,7 +23,6 @@ import {
   memberUrlsOf,
   parseId,
   seatOf,
-  sharesUrl,
   SUCCESSION_FIELDS,
 } from "#recovery";
 import type { Finding } from "#runbook";

@@ -7,7 +7,7 @@
  * - A host is replaced only by a side that it sees running.
  * - A host leaves for another timeline only after it has recorded that it is replaced.
  */
-import { assert, AssertionError, errorText, toError } from "#base";
+import { assert, AssertionError, errorText, sharesUrl, toError } from "#base";
 import { type Clock, type Logger, type Timers, waitAtMost } from "#io";
 import { promised, type RaftMember } from "#member";
 import {
@@ -21,7 +21,6 @@ import {
   nextSeatStep,
   parseId,
   type SeatStep,
-  sharesUrl,
 } from "#recovery";
 import type { Finding } from "#runbook";
 

@@ -36,12 +36,3 @@ function problemOf(text: string): string | undefined {
   const isUrl = /^([^/]*[:;][/\\]|(s3|gs|https?)\/\/|(arn|s3|gs):|[^/]*\.amazonaws\.com\b)/i;
   return isUrl.test(text) ? "it looks like a URL or a path on another host" : undefined;
 }
-
-/** Strips the scheme from a peer URL, so that the result stays the same after a move to TLS. */
-export function peerAddressOf(url: string): string {
-  return url.replace(/^\w+:\/\/|\/$/g, "");
-}
-
-export function isTlsUrl(url: string): boolean {
-  return /^(https|unixs):/.test(url);
-}

@@ -1,6 +1,7 @@
 /**
  * Decides an agent's next step, once its supervisor has found that the host may use its data. Pure.
  */
+import { sharesUrl } from "#base";
 import {
   type ClusterRef,
   copyText,
@@ -12,7 +13,6 @@ import {
   leaderAmong,
   type MemberRow,
   namesOf,
-  sharesUrl,
   successorOf,
 } from "#recovery";
 import { hasSameUrls, type HostReport } from "../report.ts";

@@ -3,9 +3,8 @@
  * them for any input. A failed check is therefore a bug in the planner, and never the fault of a
  * host's report.
  */
-import { assert } from "#base";
+import { assert, sharesUrl } from "#base";
 import { quorumSize } from "#quorum";
-import { sharesUrl } from "#recovery";
 import type { Action, PlanStep } from "./step.ts";
 import { type FleetView, isHealthy, learnersOf, votersOf } from "./view.ts";
 

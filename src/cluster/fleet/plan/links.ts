@@ -2,7 +2,8 @@
  * Finds hosts that cannot reach each other. Raft shows the leader only its own links, but voters
  * that can reach only the leader lose their quorum when it stops. Pure.
  */
-import { namesOf, sharesUrl } from "#recovery";
+import { sharesUrl } from "#base";
+import { namesOf } from "#recovery";
 import type { HostReport } from "../report.ts";
 
 interface Linked {

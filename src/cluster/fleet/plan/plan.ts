@@ -3,9 +3,9 @@
  * and the first rule that applies decides. It is a pure function of the present state, so a new
  * leader needs no hand-over.
  */
-import { ctlLine, plural } from "#base";
+import { ctlLine, plural, sharesUrl } from "#base";
 import { othersNeeded, quorumSize } from "#quorum";
-import { isTakenForCopy, namesOf, sharesUrl } from "#recovery";
+import { isTakenForCopy, namesOf } from "#recovery";
 import { duplicateText } from "../duplicate-ids.ts";
 import { type Placement, settled } from "../record.ts";
 import { hasSameUrls, type HostReport } from "../report.ts";

@@ -2,9 +2,9 @@
  * The planner's rules for voter zones, and for the non-voting replicas that run on hosts outside
  * those zones. Pure.
  */
-import { ctlLine } from "#base";
+import { ctlLine, sharesUrl } from "#base";
 import { REPLICAS_MAX } from "#quorum";
-import { namesOf, sharesUrl } from "#recovery";
+import { namesOf } from "#recovery";
 import { hasVoterZones, mayVoteIn } from "../record.ts";
 import { blocked, invite, type FleetPlan, step } from "./step.ts";
 import {

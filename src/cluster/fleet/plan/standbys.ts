@@ -2,8 +2,7 @@
  * Keeps a list of the standby hosts in the fleet record, so that a missing standby is noticed.
  * Pure.
  */
-import { compareKeys } from "#base";
-import { sharesUrl } from "#recovery";
+import { compareKeys, sharesUrl } from "#base";
 import type { RecordedStandby } from "../record.ts";
 import type { HostReport } from "../report.ts";
 import { type FleetPlan, type PlanStep, step } from "./step.ts";

@@ -1,7 +1,7 @@
 /** Joins the member list, the fleet record and the hosts' reports into the planner's input. */
-import { compareKeys } from "#base";
+import { compareKeys, sharesUrl } from "#base";
 import { chooseSuccessor } from "#quorum";
-import { type ClusterRef, isSameCluster, type MemberRow, sharesUrl } from "#recovery";
+import { type ClusterRef, isSameCluster, type MemberRow } from "#recovery";
 import { type FleetRecord, hasVoterZones, mayVoteIn } from "../record.ts";
 import { type HostReport, hostRunning } from "../report.ts";
 

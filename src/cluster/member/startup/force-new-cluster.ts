@@ -2,6 +2,7 @@
  * `--force-new-cluster`: before Raft starts, appends entries to the WAL that remove all other
  * members. The member keeps its data.
  */
+import { sharesUrl } from "#base";
 import { DataDirectoryError, forceSingle, formatId } from "#datadir";
 import type { Logger } from "#io";
 import type { Permit } from "#lineage";
@@ -68,8 +69,7 @@ export function warnOfSilentPeers(
 ): void {
   const silent = self.knownMembers.filter(
     ({ id, peerUrls }) =>
-      !peerUrls.some((url) => self.peerUrls.includes(url)) &&
-      !reports.some((report) => report.id === id),
+      !sharesUrl(peerUrls, self.peerUrls) && !reports.some((report) => report.id === id),
   );
   if (silent.length === 0) return;
   logger.warn(

@@ -1,4 +1,5 @@
 /** Helpers for reading the peer reports that a starting member uses to find its cluster. Pure. */
+import { sharesUrl } from "#base";
 import { isSuccessor } from "#alarm";
 import type { Rejoin } from "#datadir";
 import { parseLineage, type Permit, type LineagePosition } from "#lineage";
@@ -32,7 +33,7 @@ export function progressOf({ lineage, data }: PeerReport): LineagePosition {
 }
 
 export function rowAt(report: PeerReport, urls: readonly string[]): PeerMember | undefined {
-  return report.members.find(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)));
+  return report.members.find(({ peerUrls }) => sharesUrl(peerUrls, urls));
 }
 
 /** Whether the member has ever taken part in Raft. It publishes its client URLs only then. */

@@ -1,4 +1,5 @@
 /** Derives the next step of a member replacement from the cluster's state. No I/O. */
+import { sharesUrl } from "#base";
 import type { ClusterMember } from "#client";
 import { CliError } from "#cli";
 import { othersNeeded } from "#quorum";
@@ -43,7 +44,7 @@ export interface ReplaceGoal {
 export function nextStep(view: ClusterView, goal: ReplaceGoal): ReplaceStep {
   const old = view.members.find(({ member }) => member.id === goal.oldId);
   const fresh = view.members.find(
-    (one) => one !== old && one.member.peerUrls.some((url) => goal.peerUrls.includes(url)),
+    (one) => one !== old && sharesUrl(one.member.peerUrls, goal.peerUrls),
   );
   if (old !== undefined) {
     if (fresh === undefined) return { is: "remove", old };

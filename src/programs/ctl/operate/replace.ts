@@ -2,6 +2,7 @@
  * Replaces a member: check quorum, remove, add, start, catch up, promote. Each step is derived from
  * the cluster's current state, so an interrupted run resumes where it stopped.
  */
+import { sharesUrl } from "#base";
 import { type Client, isRefusal } from "#client";
 import { Code } from "#errors";
 import { badArgs, CliError, Exit } from "#cli";
@@ -139,7 +140,7 @@ export class Replacement {
           "check the ID with `etcdctl member list`. If it was removed, give --name and --peer-urls",
       );
     }
-    const known = members.find(({ member }) => member.peerUrls.some((url) => urls.includes(url)));
+    const known = members.find(({ member }) => sharesUrl(member.peerUrls, urls));
     const called = name || noted?.name || old?.name || known?.member.name || "";
     if (called === "") throw badArgs("the new member needs a name: --name");
     const isLearner = !isVoter && (noted?.isLearner ?? old?.isLearner ?? false);

@@ -3,7 +3,7 @@
  * its peer URLs. Otherwise it bootstraps or joins, as its flags say. Where etcd has the same error,
  * the message is copied from etcd.
  */
-import { ctlLine, errorText, scaledTimeoutMs } from "#base";
+import { ctlLine, errorText, scaledTimeoutMs, sharesUrl } from "#base";
 import { deriveCluster, deriveTokenId, formatId } from "#datadir";
 import { discover, type Discovery } from "#member";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions, fetchPeerReports } from "#peer";
@@ -113,12 +113,12 @@ export async function queryForEmptyStart(parts: StartModeParts): Promise<EmptySt
   // Recognize this member by name too: after a restore or recovery, the IDs differ from those that
   // a single member derives from its flags.
   const isOwnRow = (row: PeerMember): boolean =>
-    row.name === config.name && (!isNew || row.peerUrls.some((url) => peerUrls.includes(url)));
+    row.name === config.name && (!isNew || sharesUrl(row.peerUrls, peerUrls));
   const related = reports.filter(
     ({ clusterId, members }) =>
       clusterId === bootstrap?.clusterId ||
       members.some(({ id }) => id === bootstrap?.id) ||
-      members.some((row) => row.peerUrls.some((url) => listed.includes(url))) ||
+      members.some((row) => sharesUrl(row.peerUrls, listed)) ||
       members.some(isOwnRow),
   );
   return { related, bootstrap };

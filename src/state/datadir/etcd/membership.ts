@@ -3,6 +3,7 @@
  * after it. Their bbolt file has a copy, but it can be stale (a promoted learner, a removed member)
  * or ahead of the file's consistent index.
  */
+import { sharesUrl } from "#base";
 import { decodeMemberRecord, type MemberRecord } from "#apply";
 import type { EtcdLog } from "#wal";
 import { ConfChangeType, decodeConfChange, type Entry, EntryType } from "#wire";
@@ -74,7 +75,7 @@ function change({ members, removed, admitted }: Tables, entry: Entry): void {
     return;
   }
   const taken = [...members.values()].flatMap((other) => (other.id === id ? [] : other.peerUrls));
-  if (record.peerUrls.some((url) => taken.includes(url))) return;
+  if (sharesUrl(record.peerUrls, taken)) return;
   if (type === ConfChangeType.UPDATE_NODE) {
     if (present !== undefined) members.set(id, { ...present, peerUrls: record.peerUrls });
     return;

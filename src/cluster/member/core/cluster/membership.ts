@@ -7,7 +7,7 @@
  */
 import { successorId } from "#alarm";
 import { decodeMemberRecord, encodeMemberRecord, type MemberRecord } from "#apply";
-import { unlessMalformed } from "#base";
+import { sharesUrl, unlessMalformed } from "#base";
 import { deriveMemberId } from "#datadir";
 import { type EtcdError, errors } from "#errors";
 import { APPEND_THREAD, APPLY_THREAD, NONE } from "#raft";
@@ -167,7 +167,7 @@ function checkUrlsFree(
   members: readonly MemberRecord[],
 ): EtcdError | undefined {
   const isTaken = members.some(
-    ({ id, peerUrls }) => id !== record.id && peerUrls.some((url) => record.peerUrls.includes(url)),
+    ({ id, peerUrls }) => id !== record.id && sharesUrl(peerUrls, record.peerUrls),
   );
   return isTaken ? errors.PeerURLExist : undefined;
 }

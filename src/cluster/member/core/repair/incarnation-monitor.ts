@@ -9,7 +9,7 @@
  * restored member that is waiting for it to join.
  */
 import { mayChangeData } from "#apply";
-import { errorText } from "#base";
+import { errorText, sharesUrl } from "#base";
 import { asideLabel, formatId, requestOf, writeRejoin } from "#datadir";
 import { forkSides, knowsPartOf, parseLineage, permitWithoutData } from "#lineage";
 import type { ClusterOrigin, PeerCaller, PeerMember, PeerReport } from "#peer-api";
@@ -293,7 +293,7 @@ export class IncarnationMonitor {
     const members = machine.members();
     const rowsOf = (reports: readonly PeerReport[]) => {
       const urls = reports.flatMap((one) => ownRow(one)?.peerUrls ?? []);
-      return members.filter(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)));
+      return members.filter(({ peerUrls }) => sharesUrl(peerUrls, urls));
     };
     // A peer is unrelated if both clusters started empty and have different cluster tokens. The
     // exception is when the peer and this member are each in the other's member list.
@@ -370,7 +370,7 @@ function listing(
   list: readonly PeerMember[],
 ): Pick<IncarnationSide, "unlisted" | "wasLearner" | "hasNoVoter"> {
   const listed = ({ peerUrls }: PeerMember): PeerMember | undefined =>
-    list.find((row) => row.peerUrls.some((url) => peerUrls.includes(url)));
+    list.find((row) => sharesUrl(row.peerUrls, peerUrls));
   const missing = rows.filter((row) => listed(row) === undefined);
   return {
     unlisted: [...new Set(missing.map(({ id, name }) => name || formatId(id)))],

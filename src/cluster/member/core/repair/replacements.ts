@@ -6,6 +6,7 @@
  * can continue it. The alarm is raised before the removal. The new member clears it once it has the
  * old member's role; if it is removed before that, the leader does (alarm-raiser.ts).
  */
+import { sharesUrl } from "#base";
 import { type AlarmSet, isSuccessor, replacedIds } from "#alarm";
 import { errors } from "#errors";
 import type { IncarnationFilter } from "#integrity";
@@ -130,8 +131,7 @@ export class Replacements {
    * voter.
    */
   async #add({ id, peerUrls, isLearner }: LostMember): Promise<readonly PeerMember[]> {
-    const isThere = (member: ClusterMember): boolean =>
-      member.peerUrls.some((url) => peerUrls.includes(url));
+    const isThere = (member: ClusterMember): boolean => sharesUrl(member.peerUrls, peerUrls);
     const present = this.#members().find(isThere);
     if (present !== undefined && present.name !== "") throw errors.PeerURLExist;
     if (present === undefined) {
