@@ -8,7 +8,7 @@ export { connect, type ConnectOptions } from "./net/connect.ts";
 export { systemEntropy } from "./system/entropy.ts";
 export { emitWarning } from "./logging/print.ts";
 export { NameLookup } from "./net/name-lookup.ts";
-export { bypassesProxy, isLoopback } from "./net/no-proxy.ts";
+export { bypassesProxy } from "./net/no-proxy.ts";
 export { IS_LINUX } from "#native";
 export { lookupSrv } from "./net/srv-lookup.ts";
 export { holdingTimers, systemTimers } from "./system/timers.ts";

@@ -1,5 +1,6 @@
 /** The command line of `holdfast console`. */
 import { randomBytes } from "node:crypto";
+import { isLoopback } from "#base";
 import { endpointsOf, openClient, readPem, readTextFile, tlsOf } from "#cli/open-client";
 import {
   applyEnvironment,
@@ -15,7 +16,6 @@ import {
   switchFlag,
   textFlag,
 } from "#cli";
-import { isLoopback } from "./origin.ts";
 import { type ConsoleOptions, isExposed, startConsole } from "./server.ts";
 import type { Auth } from "./sessions.ts";
 

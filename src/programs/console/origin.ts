@@ -15,10 +15,6 @@ export const SECURITY_HEADERS = {
   "cache-control": "no-store",
 };
 
-export function isLoopback(host: string): boolean {
-  return host === "localhost" || host === "::1" || (isIP(host) === 4 && host.startsWith("127."));
-}
-
 /**
  * Rejects a request unless its Host header is localhost, an IP address or one of `names`. An
  * attacker could point any other name at the console (DNS rebinding). The port is not checked, so

@@ -3,9 +3,10 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
+import { isLoopback } from "#base";
 import { assetAt } from "./assets.ts";
 import { dispatch } from "./calls.ts";
-import { checkHost, checkOrigin, isLoopback, SECURITY_HEADERS } from "./origin.ts";
+import { checkHost, checkOrigin, SECURITY_HEADERS } from "./origin.ts";
 import { RequestFields, RequestRefused, refusalOf } from "./request.ts";
 import { type SessionOptions, Sessions } from "./sessions.ts";
 

@@ -2,8 +2,7 @@
  * Fetches temporary AWS credentials from STS, from the ECS or EKS container agent, or from EC2
  * instance metadata.
  */
-import { parseJsonObject } from "#base";
-import { isLoopback } from "#host/outbound";
+import { isLoopback, parseJsonObject } from "#base";
 import type { Clock } from "#io";
 import { Failure, isTransient, isTransientStatus, sanitize } from "./failure.ts";
 import { type Env, parseEndpoint, variable } from "./settings.ts";
@@ -170,7 +169,11 @@ export function containerUrl(env: Env): URL | undefined {
   const full = variable(env, name);
   if (full === undefined) return undefined;
   const url = parseEndpoint(full, name);
-  if (url.protocol === "https:" || isLoopback(url) || CONTAINER_HOSTS.includes(url.hostname)) {
+  if (
+    url.protocol === "https:" ||
+    isLoopback(url.hostname) ||
+    CONTAINER_HOSTS.includes(url.hostname)
+  ) {
     return url;
   }
   throw new Failure(`${name} must use HTTPS, a loopback address or the container agent's address`);

@@ -1,9 +1,6 @@
 /** Decides which hosts are reached directly when the environment specifies a proxy. */
+import { isLoopback } from "#base";
 import { BlockList, isIP } from "node:net";
-
-export function isLoopback({ hostname }: URL): boolean {
-  return /^(localhost|127\.\d+\.\d+\.\d+|\[::1\])$/.test(hostname);
-}
 
 /**
  * Whether to reach `url` without the proxy, because it is a loopback URL or matches `noProxy`, the
@@ -12,7 +9,7 @@ export function isLoopback({ hostname }: URL): boolean {
  * (as in Node.js). Names are not resolved.
  */
 export function bypassesProxy(url: URL, noProxy: string): boolean {
-  if (isLoopback(url)) return true;
+  if (isLoopback(url.hostname)) return true;
   const host = bare(url.hostname);
   const port = url.port || (url.protocol === "https:" ? "443" : "80");
   return (noProxy.toLowerCase().match(/[^\s,]+/g) ?? []).some((entry) => {

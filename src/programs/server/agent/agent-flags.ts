@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
+import { isLoopback } from "#base";
 import { type AgentSettings, SIZE_MAX } from "#fleet";
 import { AGENT_DATA_DIRECTORY } from "#disaster";
 import { quorumSize } from "#quorum";
@@ -14,7 +15,7 @@ import { peerSecretUseOf } from "../config/tls-config.ts";
 import { HOLDFAST_VERSION } from "../config/versions.ts";
 import { placeOf } from "../health/place.ts";
 import { hostIdentityOf, readMachineId } from "./host-id.ts";
-import { hostOf, isLoopback, type JoinEntry, parseJoinEntry, urlOf } from "./join-addresses.ts";
+import { hostOf, type JoinEntry, parseJoinEntry, urlOf } from "./join-addresses.ts";
 import { addressToward, SYSTEM_NETWORK } from "./own-address.ts";
 
 const CLIENT_PORT = 2379;

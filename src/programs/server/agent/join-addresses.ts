@@ -5,7 +5,7 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import type { JoinTarget } from "#fleet";
-import { errorText } from "#base";
+import { errorText, isLoopback } from "#base";
 import { lookupSrv } from "#host";
 import type { Logger } from "#io";
 import { ConfigError } from "../config/config-error.ts";
@@ -54,10 +54,6 @@ export function urlOf(scheme: string, host: string, port: number): string {
 /** The URL's host, without IPv6 brackets. Empty if `url` is invalid. */
 export function hostOf(url: string): string {
   return URL.parse(url)?.hostname.replaceAll(/[[\]]/g, "") ?? "";
-}
-
-export function isLoopback(address: string): boolean {
-  return isIP(address) === 4 ? address.startsWith("127.") : ["::1", "localhost"].includes(address);
 }
 
 function nameOf(entry: JoinEntry): string {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isLoopback } from "#base";
 import { TransientConfigError } from "../config/config-error.ts";
-import { isLoopback, parseJoinEntry } from "./join-addresses.ts";
+import { parseJoinEntry } from "./join-addresses.ts";
 import { addressToward, lastingAddress, type Network, nextAddress } from "./own-address.ts";
 
 const NAMES: Record<string, string[]> = { self: ["127.0.1.1"], other: ["192.0.2.2"] };

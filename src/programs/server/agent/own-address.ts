@@ -6,10 +6,10 @@ import { createSocket } from "node:dgram";
 import { existsSync, readFileSync } from "node:fs";
 import { isIP, SocketAddress } from "node:net";
 import { networkInterfaces } from "node:os";
-import { errorText } from "#base";
+import { errorText, isLoopback } from "#base";
 import { IS_LINUX } from "#host/supervision";
 import { ConfigError, TransientConfigError } from "../config/config-error.ts";
-import { type Dns, isLoopback, type JoinEntry, SYSTEM_DNS } from "./join-addresses.ts";
+import { type Dns, type JoinEntry, SYSTEM_DNS } from "./join-addresses.ts";
 
 export interface Network {
   readonly dns: Dns;

@@ -4,7 +4,7 @@
  */
 import { accessSync, constants } from "node:fs";
 import { Agent, httpTransport, survivorZones, usedMachineId, voterZonesNotes } from "#fleet";
-import { errorText } from "#base";
+import { errorText, isLoopback } from "#base";
 import { pathsOf, finishInterrupted } from "#datadir";
 import {
   explainFileError,
@@ -24,7 +24,7 @@ import { bindPeerPorts } from "../listeners/peer-ports.ts";
 import { agentFindings } from "../features/settings.ts";
 import { agentSettingsOf, joinEntriesOf } from "./agent-flags.ts";
 import { publicHostId } from "./host-id.ts";
-import { hostOf, isLoopback, JoinAddresses, SYSTEM_DNS } from "./join-addresses.ts";
+import { hostOf, JoinAddresses, SYSTEM_DNS } from "./join-addresses.ts";
 import { nextAddress, SYSTEM_NETWORK } from "./own-address.ts";
 import { ProcessHost } from "./process-host.ts";
 import { serveDisaster } from "../recovery/serve-disaster.ts";
