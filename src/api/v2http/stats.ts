@@ -1,4 +1,5 @@
 /** /v2/stats: this member's statistics since it started. */
+import { formatDuration } from "#base";
 import type { HttpResponse } from "#io";
 import { jsonResponse } from "./render.ts";
 import type { V2Options } from "./types.ts";
@@ -78,7 +79,7 @@ export class MemberStats {
       startTime: new Date(this.#startMs).toISOString(),
       leaderInfo: {
         leader: member.leader === 0n ? "" : member.leader.toString(16),
-        uptime: durationText(clock.wallMs() - this.#leaderSinceMs),
+        uptime: formatDuration(Math.max(0, clock.wallMs() - this.#leaderSinceMs)),
         startTime: new Date(this.#leaderSinceMs).toISOString(),
       },
       recvAppendRequestCnt: peers.reduce((sum, peer) => sum + peer.appendsReceived, 0),
@@ -96,12 +97,4 @@ export class MemberStats {
     const body = { leader: member.id.toString(16), followers: Object.fromEntries(followers) };
     return jsonResponse(200, body);
   }
-}
-
-/** Formats a duration in Go's style, such as "1h2m3.5s". */
-function durationText(ms: number): string {
-  const whole = Math.max(0, Math.floor(ms));
-  const minutes = Math.floor(whole / 60_000);
-  const hours = minutes >= 60 ? `${Math.floor(minutes / 60)}h` : "";
-  return `${hours}${minutes > 0 ? `${minutes % 60}m` : ""}${(whole % 60_000) / 1000}s`;
 }

@@ -1,13 +1,7 @@
 /** The typed values of a command's flags. */
-import { quote } from "#base";
+import { formatDuration, quote } from "#base";
 import type { FlagSpec } from "./flag-spec.ts";
-import {
-  formatDuration,
-  parseBool,
-  parseDuration,
-  parseGoDuration,
-  parseInt64,
-} from "./go-values.ts";
+import { parseBool, parseDuration, parseGoDuration, parseInt64 } from "./go-values.ts";
 
 /** An invalid command line. It ends the program with its usage exit code. */
 export class FlagError extends Error {

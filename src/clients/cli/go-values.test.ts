@@ -1,13 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  formatDuration,
-  parseBool,
-  parseDuration,
-  parseGoDuration,
-  parseInt64,
-  parseUint64,
-} from "./go-values.ts";
+import { parseBool, parseDuration, parseGoDuration, parseInt64, parseUint64 } from "./go-values.ts";
 
 test("Go integers: every base parses exactly, up to the 64-bit limits", () => {
   assert.equal(parseInt64("9223372036854775807", 10), 2n ** 63n - 1n);
@@ -48,22 +41,13 @@ test("Go booleans: only the spellings that Go accepts are parsed", () => {
   assert.throws(() => parseBool("yes"), /"yes" is neither true nor false/);
 });
 
-test("Go durations: are parsed and formatted as in Go", () => {
+test("Go durations: are parsed as in Go", () => {
   assert.equal(parseDuration("1h2m3.5s"), 3_723_500);
   assert.equal(parseDuration("-1.5ms"), -1.5);
   assert.equal(parseDuration("0"), 0);
   assert.throws(() => parseDuration("x"), /time: invalid duration "x"/);
   assert.throws(() => parseDuration("5"), /time: missing unit in duration "5"/);
   assert.throws(() => parseGoDuration("5y"), /time: unknown unit "y" in duration "5y"/);
-  assert.deepEqual([0, 0.0005, 0.0125, 1.5, 2_000, 90_000, 3_661_001].map(formatDuration), [
-    "0s",
-    "500ns",
-    "12.5µs",
-    "1.5ms",
-    "2s",
-    "1m30s",
-    "1h1m1.001s",
-  ]);
 });
 
 test("parseDuration: takes days, weeks and years, alone and beside Go's units", () => {

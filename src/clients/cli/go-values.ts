@@ -1,4 +1,4 @@
-/** Parses and formats integers, booleans and durations with the syntax that Go accepts. */
+/** Parses integers, booleans and durations with the syntax that Go accepts. */
 import { quote } from "#base";
 
 const TRUE = new Set(["1", "t", "T", "TRUE", "true", "True"]);
@@ -98,23 +98,4 @@ function durationIn(unitsNs: ReadonlyMap<string, number>, text: string): number 
   // integer.
   if (ns > 2 ** 63) throw invalid();
   return (sign === "-" ? -ns : ns) / 1e6;
-}
-
-/** Formats a duration as Go does: `2.345678ms`, `1m30s`, `0s`. */
-export function formatDuration(ms: number): string {
-  const ns = Math.round(Math.abs(ms) * 1e6);
-  const sign = ms < 0 ? "-" : "";
-  if (ns === 0) return "0s";
-  if (ns < 1e3) return `${sign}${ns}ns`;
-  if (ns < 1e6) return `${sign}${trimmed(ns / 1e3, 3)}µs`;
-  if (ns < 1e9) return `${sign}${trimmed(ns / 1e6, 6)}ms`;
-  const hours = Math.floor(ns / 3.6e12);
-  const minutes = Math.floor((ns % 3.6e12) / 6e10);
-  const seconds = `${trimmed((ns % 6e10) / 1e9, 9)}s`;
-  if (hours > 0) return `${sign}${hours}h${minutes}m${seconds}`;
-  return minutes > 0 ? `${sign}${minutes}m${seconds}` : `${sign}${seconds}`;
-}
-
-function trimmed(value: number, decimals: number): string {
-  return String(Number(value.toFixed(decimals)));
 }

@@ -21,7 +21,6 @@ export {
 export type { FlagSpec } from "./flag-spec.ts";
 export { FlagError, Flags, invalidFlag } from "./flags.ts";
 export {
-  formatDuration,
   parseBool,
   parseDuration,
   parseGoDuration,

@@ -2,7 +2,7 @@
  * Fetches each member's request statistics, grouped by client or by key prefix, and adds them up
  * into rates per second.
  */
-import { parseJsonObject } from "#base";
+import { parseJsonObject, printable } from "#base";
 import type { ClusterMember } from "#client";
 import { array, type Infer, number, object, parseAs, string } from "#schema";
 import { LOAD_PATH } from "./fetch-pages.ts";
@@ -187,12 +187,4 @@ export function heaviest(load: ClusterLoad, field: keyof LoadRates, count: numbe
     rows: rows.slice(0, count),
     other: sumRates([load.other, ...rows.slice(count)]),
   };
-}
-
-/**
- * Replaces control characters. Members already escape names, but the response may come from a
- * server that is not a member.
- */
-function printable(text: string): string {
-  return text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, "\ufffd");
 }

@@ -25,7 +25,7 @@ export { ctlLine, shellLine, shellWord } from "./shell-word.ts";
 export { quote, runeLength } from "./go-quote.ts";
 export { Heap } from "./heap.ts";
 export { humanBytes } from "./human-bytes.ts";
-export { bytesText, plural, secondsText, timeText } from "./measure-text.ts";
+export { bytesText, formatDuration, plural, secondsText, timeText } from "./measure-text.ts";
 export { IdTable } from "./id-table.ts";
 export { IntervalTree, OPEN_END } from "./interval-tree.ts";
 export { parseJson, parseJsonObject, stringsOf } from "./json.ts";

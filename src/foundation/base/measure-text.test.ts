@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesText, secondsText } from "./measure-text.ts";
+import { bytesText, formatDuration, secondsText } from "./measure-text.ts";
 
 test("secondsText and bytesText: round a measurement, and show an unknown one as a dash", () => {
   const times = [undefined, 0.01234, 1.26, Number.MAX_VALUE, Infinity].map(secondsText);
@@ -12,4 +12,16 @@ test("secondsText and bytesText: round a measurement, and show an unknown one as
     "3.0 days",
   ]);
   assert.deepEqual([undefined, 2_000].map(bytesText), ["-", "2.0 kB"]);
+});
+
+test("formatDuration: formats as Go does", () => {
+  assert.deepEqual([0, 0.0005, 0.0125, 1.5, 2_000, 90_000, 3_661_001].map(formatDuration), [
+    "0s",
+    "500ns",
+    "12.5µs",
+    "1.5ms",
+    "2s",
+    "1m30s",
+    "1h1m1.001s",
+  ]);
 });

@@ -4,6 +4,7 @@
  */
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { formatDuration } from "#base";
 import { openLmdbBackend } from "#backend";
 import { type BackupLocation, restoreBackups, type RestoreTarget, withLocation } from "#backup";
 import {
@@ -11,7 +12,6 @@ import {
   badArgs,
   CliError,
   durationFlag,
-  formatDuration,
   pathFlag,
   readBackupAccess,
 } from "#cli";

@@ -1,8 +1,9 @@
 /** The `defrag` command, which returns a store's free space to the file system (CT-12). */
+import { formatDuration } from "#base";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "../endpoint-list.ts";
-import { CliExit, Exit, formatDuration, pathFlag, ProgressReporter } from "#cli";
+import { CliExit, Exit, pathFlag, ProgressReporter } from "#cli";
 
 const DRAW_MS = 200;
 

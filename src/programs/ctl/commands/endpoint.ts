@@ -2,9 +2,9 @@
  * The commands `endpoint health`, `endpoint status` and `endpoint hashkv` (CT-14 to CT-16). They
  * query all endpoints in parallel.
  */
-import { storePassMsMax } from "#base";
+import { formatDuration, storePassMsMax } from "#base";
 import { type AlarmKind, type Client, isRefusal } from "#client";
-import { CliError, CliExit, countFlag, Exit, formatDuration } from "#cli";
+import { CliError, CliExit, countFlag, Exit } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "../endpoint-list.ts";

@@ -1,4 +1,5 @@
-import { CliError, columns, type Command, formatDuration, textFlag } from "#cli";
+import { formatDuration } from "#base";
+import { CliError, columns, type Command, textFlag } from "#cli";
 import { describeFailure, readRegistry, type RegisteredGuard } from "#client/guard";
 import { type Client, ClientError } from "#client";
 import { GuardExit } from "../supervisor.ts";

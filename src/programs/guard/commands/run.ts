@@ -12,7 +12,8 @@ import {
 } from "node:fs";
 import { constants as osConstants, tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
-import { CliError, type CliIo, type Command, type Flags, formatDuration } from "#cli";
+import { formatDuration } from "#base";
+import { CliError, type CliIo, type Command, type Flags } from "#cli";
 import { boundMsOf, FORGOTTEN_BOUND_MS_DEFAULT, type GuardRuntime } from "#client/guard";
 import {
   exitWithStatus,

@@ -1,4 +1,5 @@
-import { badArgs, CliExit, columns, type Command, Exit, formatDuration, textFlag } from "#cli";
+import { formatDuration } from "#base";
+import { badArgs, CliExit, columns, type Command, Exit, textFlag } from "#cli";
 import { type Caller, type FileSummary, readSecretFile, summaryOf } from "#host/pki";
 import {
   clientsOf,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FlagError } from "#cli";
-import { readCommandLine, readEnvironment, type Settings, variableOf } from "./command-line.ts";
+import { FlagError, variableOf } from "#cli";
+import { readCommandLine, readEnvironment, type Settings } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
 import { FLAGS, isOwn } from "./flag-table.ts";
 import { readBool, readDurationMs, readInteger, readList } from "./flag-value.ts";
@@ -76,7 +76,7 @@ test("readEnvironment: variables set flags, a conflict with a flag is fatal, unk
     readEnvironment(environment, settings, (message, key) => warned.push(`${message} ${key}`));
     return settings;
   };
-  assert.equal(variableOf("initial-advertise-peer-urls"), "ETCD_INITIAL_ADVERTISE_PEER_URLS");
+  assert.equal(variableOf("ETCD", "listen-peer-urls"), "ETCD_LISTEN_PEER_URLS");
   const settings = apply({ ETCD_NAME: "a", ETCD_DATA_DIR: "", HOME: "/" }, new Map());
   assert.deepEqual([...settings], [["name", "a"]]);
   assert.throws(

@@ -1,5 +1,5 @@
 /** Reads flags from the command line and from ETCD_* variables, by the same rules as etcd. */
-import { FlagError, scanGoFlags, VERBS } from "#cli";
+import { FlagError, scanGoFlags, variableOf, VERBS } from "#cli";
 import { ConfigError } from "./config-error.ts";
 import { FLAG_BY_NAME, type Flag, FLAGS, isOwn, isRemoved } from "./flag-table.ts";
 import { readValue } from "./flag-value.ts";
@@ -88,11 +88,6 @@ export function addSetting(settings: Settings, flag: Flag, value: string): void 
   settings.set(flag.name, before === undefined ? value : `${before},${value}`);
 }
 
-/** The environment variable for a flag, such as ETCD_DATA_DIR for data-dir. */
-export function variableOf(flagName: string): string {
-  return `ETCD_${flagName.toUpperCase().replaceAll("-", "_")}`;
-}
-
 /**
  * Environment variables that are read elsewhere, or that etcd reads although they are not flags.
  */
@@ -119,10 +114,10 @@ export function readEnvironment(
   settings: Settings,
   warn: (message: string, variable: string) => void,
 ): void {
-  const compat = settings.get("compat") ?? (environment[variableOf("compat")] || undefined);
+  const compat = settings.get("compat") ?? (environment[variableOf("ETCD", "compat")] || undefined);
   const minorVersion = minorVersionOf(compat);
   const known = FLAGS.filter((flag) => !isRemoved(flag, minorVersion));
-  const flagByVariable = new Map(known.map((flag) => [variableOf(flag.name), flag]));
+  const flagByVariable = new Map(known.map((flag) => [variableOf("ETCD", flag.name), flag]));
   for (const variable of Object.keys(environment).sort()) {
     const value = environment[variable];
     if (!variable.startsWith("ETCD_") || value === undefined) continue;

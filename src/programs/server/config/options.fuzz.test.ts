@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FlagError } from "#cli";
+import { FlagError, variableOf } from "#cli";
 import { Prng } from "#base";
-import { isValue, readCommandLine, readEnvironment, variableOf } from "./command-line.ts";
+import { isValue, readCommandLine, readEnvironment } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
 import { readConfigFile } from "./config-file.ts";
 import { FLAG_BY_NAME, FLAGS } from "./flag-table.ts";
@@ -42,7 +42,7 @@ test("options fuzz: any command line and environment → a configuration or a co
   for (let run = 0; run < RUNS; run += 1) {
     const parts = Array.from({ length: prng.below(4) }, () => argument(prng)).flat();
     const environment: Record<string, string> = {};
-    if (prng.chance(0.3)) environment[variableOf(prng.pick(FLAGS).name)] = value(prng);
+    if (prng.chance(0.3)) environment[variableOf("ETCD", prng.pick(FLAGS).name)] = value(prng);
     try {
       const { settings } = readCommandLine(parts);
       readEnvironment(environment, settings, () => undefined);

@@ -1,5 +1,6 @@
 /** `holdfast subnet list`, `reserve` and `release`. */
-import { CliError, columns, FlagError, formatDuration, textFlag } from "#cli";
+import { formatDuration } from "#base";
+import { CliError, columns, FlagError, textFlag } from "#cli";
 import { systemEntropy } from "#host/outbound";
 import {
   allocate,
