@@ -8,8 +8,6 @@ import type { CliIo } from "../io.ts";
 import { warnOfCarriageReturn } from "../password.ts";
 import { secretCredentials } from "./secret-credentials.ts";
 
-export { secretCredentials };
-
 /**
  * The minimum keepalive interval, as in grpc-go. Servers disconnect a client that pings more often
  * than every 5 s, so the flag's default of 2 s would end any stream that is idle for 8 s.
@@ -109,28 +107,37 @@ export function tlsOf(
     }
     return path;
   }) as [string, string, string];
+  const domain = flags.on("insecure-discovery") ? "" : flags.text("discovery-srv");
+  const insecureSkipVerify = flags.on("insecure-skip-tls-verify");
+  const secret = flags.text("cluster-secret-file");
+  const files = readTlsFiles({ ca, cert, key, secret, secretUser: logsIn ? "" : "root" });
+  const isAsked = files !== undefined || domain !== "" || !flags.on("insecure-transport");
+  if (!isAsked && !(insecureSkipVerify && endpoints.some(isTlsUrl))) return undefined;
+  return { ...files, insecureSkipVerify, serverName: domain === "" ? undefined : domain };
+}
+
+/** The files of a client's TLS options. An empty path means none. */
+export interface TlsPaths {
+  readonly ca: string;
+  readonly cert: string;
+  readonly key: string;
+  /** The cluster secret, which supplies what the other three leave out. */
+  readonly secret?: string;
+  /** The user for whom the secret issues a certificate. */
+  readonly secretUser?: string;
+}
+
+/** Reads a client's TLS options. Returns undefined if no path is given. Throws CliError. */
+export function readTlsFiles(paths: TlsPaths): TlsOptions | undefined {
+  const { ca, cert, key, secret = "", secretUser = "" } = paths;
   if ((cert === "") !== (key === "")) {
     throw badArgs(`KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`);
   }
-  const domain = flags.on("insecure-discovery") ? "" : flags.text("discovery-srv");
-  const skipsVerify = flags.on("insecure-skip-tls-verify");
-  const secretPath = flags.text("cluster-secret-file");
-  const isAsked = `${cert}${ca}${domain}${secretPath}` !== "" || !flags.on("insecure-transport");
-  if (!isAsked && !(skipsVerify && endpoints.some(isTlsUrl))) {
-    return undefined;
-  }
-  const user = logsIn ? "" : "root";
-  const files = {
-    ca: ca === "" ? undefined : readPem(ca),
-    cert: cert === "" ? undefined : readPem(cert),
-    key: key === "" ? undefined : readPem(key),
-  };
-  return {
-    ...files,
-    ...(secretPath !== "" && { credentials: secretCredentials(secretPath, user, files) }),
-    insecureSkipVerify: skipsVerify,
-    serverName: domain === "" ? undefined : domain,
-  };
+  if (`${ca}${cert}${secret}` === "") return undefined;
+  const read = (path: string): Buffer | undefined => (path === "" ? undefined : readPem(path));
+  const files = { ca: read(ca), cert: read(cert), key: read(key) };
+  if (secret === "") return files;
+  return { ...files, credentials: secretCredentials(secret, secretUser, files) };
 }
 
 export function readPem(path: string): Buffer {

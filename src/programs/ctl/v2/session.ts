@@ -8,9 +8,9 @@ import {
   type TlsOptions,
 } from "#client";
 import type { Context } from "../context.ts";
-import { CliExit, type Flags } from "#cli";
+import { CliExit, type Flags, variableOf } from "#cli";
 import { goDialText } from "#cli/http-get";
-import { readPem, secretCredentials, userOf } from "#cli/open-client";
+import { readTlsFiles, userOf } from "#cli/open-client";
 
 const ENDPOINTS_DEFAULT = "http://127.0.0.1:2379,http://127.0.0.1:4001";
 const SECRET_ENDPOINT_DEFAULT = "https://127.0.0.1:2379";
@@ -34,19 +34,18 @@ export interface V2Session {
 /** Opens a session from the v2 connection flags. The caller must close the session's client. */
 export async function openV2(context: Context, flags: Flags): Promise<V2Session> {
   const { io } = context;
-  const given = (flag: string): string => {
-    const name = flag.toUpperCase().replaceAll("-", "_");
-    return flags.text(flag) || (io.env[`ETCDCTL_${name}`] ?? "");
-  };
+  const given = (flag: string): string =>
+    flags.text(flag) || (io.env[variableOf("ETCDCTL", flag)] ?? "");
   const user = await userOf(context.io, given("username"));
-  const tls = tlsOf({
+  const files = readTlsFiles({
     secret: given("cluster-secret-file"),
     secretUser: user === undefined ? "root" : "",
     ca: given("ca-file") || given("cacert"),
     cert: given("cert-file") || given("cert"),
     key: given("key-file") || given("key"),
-    insecureSkipVerify: flags.on("insecure-skip-tls-verify"),
   });
+  const insecureSkipVerify = flags.on("insecure-skip-tls-verify");
+  const tls = files || insecureSkipVerify ? { ...files, insecureSkipVerify } : undefined;
   const listed = flags.isGiven("endpoints") ? flags.list("endpoints").join(",") : "";
   const text =
     listed ||
@@ -69,22 +68,6 @@ export async function openV2(context: Context, flags: Flags): Promise<V2Session>
       if (isDebug) context.err(`${line}\n`);
     },
   };
-}
-
-function tlsOf(names: {
-  readonly secret: string;
-  readonly secretUser: string;
-  readonly ca: string;
-  readonly cert: string;
-  readonly key: string;
-  readonly insecureSkipVerify: boolean;
-}): TlsOptions | undefined {
-  const { secret, secretUser, ca, cert, key, insecureSkipVerify } = names;
-  if (`${secret}${ca}${cert}${key}` === "" && !insecureSkipVerify) return undefined;
-  const read = (path: string): Buffer | undefined => (path === "" ? undefined : readPem(path));
-  const files = { ca: read(ca), cert: read(cert), key: read(key) };
-  const credentials = secret === "" ? undefined : secretCredentials(secret, secretUser, files);
-  return { ...files, credentials, insecureSkipVerify };
 }
 
 /** Every endpoint failed. `reasons` holds their errors, in order. */

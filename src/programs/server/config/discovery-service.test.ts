@@ -11,7 +11,10 @@ function discover(flags: Record<string, string>) {
 }
 
 test("discoverMembers: a missing file or a malformed endpoint → an error, and no retry", async () => {
-  await assert.rejects(discover({ "discovery-cacert": "/missing" }), /--discovery-cacert.*ENOENT/);
+  await assert.rejects(
+    discover({ "discovery-cacert": "/missing" }),
+    /--discovery-\* flags: open \/missing: no such file/,
+  );
   await assert.rejects(
     discover({ "discovery-endpoints": "ftp://127.0.0.1:1" }),
     /invalid --discovery/,

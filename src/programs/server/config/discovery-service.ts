@@ -2,8 +2,8 @@
  * Implements `--discovery-endpoints`. Each new member registers in a separate, existing cluster
  * (the discovery service), and reads the initial member list from there.
  */
-import { readFile } from "node:fs/promises";
 import { errorText } from "#base";
+import { readTlsFiles } from "#cli/open-client";
 import { type Client, ClientError, type ClientOptions, connect } from "#client";
 import { deriveMemberId, formatId } from "#datadir";
 import { Code } from "#errors";
@@ -43,7 +43,7 @@ export async function discoverMembers(
     key: `${registryKeys(token).members}/${id}`,
     value: showInitialCluster([{ name, peerUrls }]),
   };
-  const client = await connectToService(flags);
+  const client = connectToService(flags);
   try {
     for (;;) {
       try {
@@ -109,12 +109,15 @@ function reportFailure(error: ClientError, endpoints: string, logger: Logger): v
   );
 }
 
-async function connectToService(flags: Flags): Promise<Client> {
-  const tls = await tlsOf(flags);
+function connectToService(flags: Flags): Client {
+  const { "discovery-cacert": ca, "discovery-cert": cert, "discovery-key": key } = flags;
+  const insecureSkipVerify = flags["discovery-insecure-skip-tls-verify"];
   try {
+    const files = readTlsFiles({ ca, cert, key });
+    const isTls = files || insecureSkipVerify || !flags["discovery-insecure-transport"];
     return connect({
       endpoints: flags["discovery-endpoints"],
-      tls,
+      tls: isTls ? { ...files, insecureSkipVerify } : undefined,
       user: userOf(flags),
       timeoutMs: flags["discovery-request-timeout"] || undefined,
       connectTimeoutMs: flags["discovery-dial-timeout"] || undefined,
@@ -134,20 +137,4 @@ function userOf(flags: Flags): ClientOptions["user"] {
   const colon = name.indexOf(":");
   if (password !== "" || colon < 0) return { name, password };
   return { name: name.slice(0, colon), password: name.slice(colon + 1) };
-}
-
-async function tlsOf(flags: Flags): Promise<ClientOptions["tls"]> {
-  const names = ["discovery-cacert", "discovery-cert", "discovery-key"] as const;
-  const [ca, cert, key] = await Promise.all(names.map((name) => readPem(name, flags[name])));
-  const insecureSkipVerify = flags["discovery-insecure-skip-tls-verify"];
-  const isTls = ca || cert || key || insecureSkipVerify || !flags["discovery-insecure-transport"];
-  return isTls ? { ca, cert, key, insecureSkipVerify } : undefined;
-}
-
-async function readPem(flag: string, path: string): Promise<Buffer | undefined> {
-  try {
-    return path === "" ? undefined : await readFile(path);
-  } catch (error) {
-    throw new ConfigError(`cannot read --${flag}: ${errorText(error)}`);
-  }
 }

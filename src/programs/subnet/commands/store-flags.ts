@@ -1,5 +1,5 @@
 /** flanneld's flags for reaching etcd, which every subnet command takes. */
-import { readPem } from "#cli/open-client";
+import { readTlsFiles } from "#cli/open-client";
 import { FlagError, type Flags, type FlagSpec, pathFlag, textFlag } from "#cli";
 import { type ClientOptions, connect } from "#client";
 import { DEFAULT_PREFIX, EtcdStore } from "#subnet-store";
@@ -23,16 +23,6 @@ export const STORE_FLAGS: readonly FlagSpec[] = [
   textFlag("etcd-password", "", "password for --etcd-username"),
 ];
 
-function tlsOf(flags: Flags): ClientOptions["tls"] {
-  const [ca, cert, key] = ["etcd-cafile", "etcd-certfile", "etcd-keyfile"].map((name) =>
-    flags.text(name) === "" ? undefined : readPem(flags.text(name)),
-  );
-  if ((cert === undefined) !== (key === undefined)) {
-    throw new FlagError("--etcd-certfile and --etcd-keyfile must be given together");
-  }
-  return (ca ?? cert) && { ca, cert, key };
-}
-
 /** Creates the store's client without sending a request. The caller must close the store. */
 export function openStore(flags: Flags): EtcdStore {
   const endpoints = flags.list("etcd-endpoints").filter((endpoint) => endpoint !== "");
@@ -40,7 +30,11 @@ export function openStore(flags: Flags): EtcdStore {
   const name = flags.text("etcd-username");
   const options: ClientOptions = {
     endpoints,
-    tls: tlsOf(flags),
+    tls: readTlsFiles({
+      ca: flags.text("etcd-cafile"),
+      cert: flags.text("etcd-certfile"),
+      key: flags.text("etcd-keyfile"),
+    }),
     user: name === "" ? undefined : { name, password: flags.text("etcd-password") },
     timeoutMs: CALL_TIMEOUT_MS,
     connectTimeoutMs: CONNECT_TIMEOUT_MS,
