@@ -441,6 +441,7 @@ tests:
     input_series:
       - { series: 'holdfast_backup_last_snapshot_timestamp_seconds{job="a", instance="h1"}', values: 0x70 }
       - { series: 'holdfast_backup_last_snapshot_timestamp_seconds{job="a", instance="h2"}', values: 0x70 }
+      - { series: 'holdfast_backup_period_seconds{job="a", instance="h1"}', values: 900x70 }
     promql_expr_test:
       - { expr: *firing, eval_time: 55m, exp_samples: [] }
       - expr: *firing
@@ -448,11 +449,12 @@ tests:
         exp_samples:
           - { labels: '{alertname="HoldfastBackupOld"}', value: 1 }
 
-  - name: one member makes backups, and runs 0.2.0
+  - name: one member makes backups
     interval: 1m
     input_series:
       - { series: 'holdfast_backup_last_snapshot_timestamp_seconds{job="a", instance="h1"}', values: 0x70 }
-      - { series: 'holdfast_backup_last_image_timestamp_seconds{job="a", instance="h2"}', values: 0+60x70 }
+      - { series: 'holdfast_backup_last_snapshot_timestamp_seconds{job="a", instance="h2"}', values: 0+60x70 }
+      - { series: 'holdfast_backup_period_seconds{job="a", instance="h1"}', values: 900x70 }
     promql_expr_test:
       - { expr: *firing, eval_time: 65m, exp_samples: [] }
 
@@ -558,14 +560,12 @@ tests:
     input_series:
       - { series: 'holdfast_backup_snapshot_mismatches_total{job="a", instance="h1"}', values: 0x9 1x20 }
       - { series: 'holdfast_backup_snapshot_mismatches_total{job="a", instance="h2"}', values: 0x30 }
-      - { series: 'holdfast_backup_image_mismatches_total{job="a", instance="h3"}', values: 0x9 1x20 }
     promql_expr_test:
       - { expr: *firing, eval_time: 9m, exp_samples: [] }
       - expr: *firing
         eval_time: 11m
         exp_samples:
           - { labels: '{alertname="HoldfastBackupMismatch", instance="h1"}', value: 1 }
-          - { labels: '{alertname="HoldfastBackupMismatch", instance="h3"}', value: 1 }
 
   - name: the disk has no space for a copy of the store
     interval: 1m

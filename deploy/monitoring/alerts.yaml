@@ -289,15 +289,10 @@ groups:
         annotations:
           summary: "The certificate of a client of {{ $labels.instance }} expires within a week"
           description: Run holdfast health, which identifies the client. Renew the certificate and restart the client.
-      # Members up to 0.3.0 do not report their period: 900 is their --backup-period in seconds.
-      # Those up to 0.2.0 have only the "image" metrics.
       - alert: HoldfastBackupOld
         expr: >-
-          time() - max by (job) (holdfast_backup_last_snapshot_timestamp_seconds
-          or holdfast_backup_last_image_timestamp_seconds)
-          > (3 * max by (job) (holdfast_backup_period_seconds)
-          or 3 * 900 + 0 * max by (job) (holdfast_backup_last_snapshot_timestamp_seconds
-          or holdfast_backup_last_image_timestamp_seconds))
+          time() - max by (job) (holdfast_backup_last_snapshot_timestamp_seconds)
+          > 3 * max by (job) (holdfast_backup_period_seconds)
         for: 15m
         labels:
           severity: warning
@@ -353,9 +348,7 @@ groups:
           summary: "The WAL archive of {{ $labels.instance }} has repeated gaps"
           description: The backup location is too slow, and revisions in a gap cannot be restored. Check its storage and network.
       - alert: HoldfastBackupMismatch
-        expr: >-
-          increase(holdfast_backup_snapshot_mismatches_total[1h]) > 0
-          or increase(holdfast_backup_image_mismatches_total[1h]) > 0
+        expr: increase(holdfast_backup_snapshot_mismatches_total[1h]) > 0
         labels:
           severity: warning
         annotations:

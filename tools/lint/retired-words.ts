@@ -46,11 +46,8 @@ export const RETIRED_NAMES: Readonly<Record<string, string>> = {
 
 /** Files that may still use these retired words, because a public or stored name contains them. */
 export const OLD_NAMES: Readonly<Record<string, readonly string[]>> = {
-  "src/cluster/integrity/event-log.ts": ["room", "care"],
-  "tools/generate/reference/metrics.ts": ["care"],
-  "src/foundation/base/former-names.ts": ["troubles?"],
+  "src/cluster/integrity/event-log.ts": ["care"],
   "src/health/exchange/relay.ts": ["pictures?"],
-  "src/programs/ctl/health/health.test.ts": ["troubles?"],
   "src/programs/pki/commands/status.ts": ["obstacles?"],
   "test/process/e2e/cluster-secret.test.ts": ["obstacles?"],
 };

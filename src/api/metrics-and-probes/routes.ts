@@ -6,7 +6,6 @@
  * without credentials.
  */
 import { CLUSTER_REPORT_PATH } from "#assessment";
-import { FORMER_DETAILS_PATH } from "#base";
 import type { Finding } from "#runbook";
 import { EtcdError, errors } from "#errors";
 import type { ClientLoad } from "#load";
@@ -118,7 +117,6 @@ export function openMonitoring(options: MonitoringOptions): Monitoring {
     ["/version", () => Promise.resolve(version(options))],
     ["/debug/vars", byAudience(options, (audience) => json(debugVariables(options, audience)))],
     ["/health/details", details],
-    [FORMER_DETAILS_PATH, details],
   ]);
   const { clusterReport, load, profiles } = options;
   if (clusterReport !== undefined)

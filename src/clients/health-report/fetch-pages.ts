@@ -3,7 +3,6 @@
  * its peers, and the details page, which describes the member itself.
  */
 import { assess, CLUSTER_REPORT_PATH } from "#assessment";
-import { FORMER_DETAILS_PATH } from "#base";
 import type { Finding } from "#runbook";
 import { type Fetched, parseClusterReport } from "#verdict";
 
@@ -58,16 +57,13 @@ export async function findingsAt(
  */
 export function isDetailsUrl(url: string): boolean {
   const [page = ""] = url.split("?");
-  return [DETAILS_PATH, FORMER_DETAILS_PATH, LOAD_PATH, CLUSTER_REPORT_PATH].some((path) =>
-    page.endsWith(path),
-  );
+  return [DETAILS_PATH, LOAD_PATH, CLUSTER_REPORT_PATH].some((path) => page.endsWith(path));
 }
 
-/** Fetches the details page of the member at `clientUrl`, whatever its release. */
-export async function fetchDetails(
+/** Fetches the details page of the member at `clientUrl`. */
+export function fetchDetails(
   get: (url: string) => Promise<string>,
   clientUrl: string,
 ): Promise<string> {
-  const page = await get(clientUrl + DETAILS_PATH);
-  return page.startsWith("{") ? page : await get(clientUrl + FORMER_DETAILS_PATH);
+  return get(clientUrl + DETAILS_PATH);
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { readWhole } from "#datadir";
 import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
 import { type RepairEventKind, EventLog, EVENT_LOG_ROWS_MAX } from "./event-log.ts";
 
@@ -86,4 +87,18 @@ test("EventLog: recent() counts events of a kind by wall-clock time, across rest
   const again = await open();
   assert.equal(again.recent("replaced", 20_000), 2);
   assert.equal(again.recent("replaced", 5_000), 1);
+});
+
+test("EventLog: a kind that the file spells differently → translated in both directions", async () => {
+  const { open, disk } = await setUp();
+  const kinds = ["space recovered", "disk rollback", "damage"] as const;
+  const eventLog = await open();
+  for (const kind of kinds) eventLog.note(event(kind));
+  await eventLog.close();
+  const stored = String(await readWhole(disk, PATH)).match(/(?<="kind":")[^"]+/g);
+  assert.deepEqual(stored, ["room", "time travel", "damage"]);
+  assert.deepEqual(
+    (await open()).rows.map(({ kind }) => kind),
+    kinds,
+  );
 });

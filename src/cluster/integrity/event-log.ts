@@ -24,11 +24,11 @@ export type RepairEventKind =
   /** The disk is nearly full. */
   | "space"
   /** The disk has free space again. */
-  | "room"
+  | "space recovered"
   /** The leader's disk is slower than the others'. */
   | "slow disk"
   /** This member detected a disk rollback, or recovered from one. */
-  | "time travel"
+  | "disk rollback"
   /** The store was replaced too often, which points to faulty hardware. */
   | "hardware";
 
@@ -59,11 +59,17 @@ const LEVELS: Readonly<Record<RepairEventKind, Level>> = {
   replaced: "info",
   healed: "info",
   space: "error",
-  room: "info",
+  "space recovered": "info",
   "slow disk": "warn",
-  "time travel": "warn",
+  "disk rollback": "warn",
   hardware: "error",
 };
+
+/** The kinds that the file format spells differently. */
+const STORED_KINDS: ReadonlyMap<RepairEventKind, string> = new Map([
+  ["space recovered", "room"],
+  ["disk rollback", "time travel"],
+]);
 
 /** How many events the event log keeps. */
 export const EVENT_LOG_ROWS_MAX = 500;
@@ -182,11 +188,14 @@ export class EventLog {
 }
 
 function encode(rows: readonly RepairEventRow[]): Buffer {
-  return Buffer.from(rows.map((row) => `${JSON.stringify(row)}\n`).join(""));
+  const stored = rows.map((row) => ({ ...row, kind: STORED_KINDS.get(row.kind) ?? row.kind }));
+  return Buffer.from(stored.map((row) => `${JSON.stringify(row)}\n`).join(""));
 }
 
 function rowOf(line: string): RepairEventRow[] {
   const row = parseJsonObject(line);
   const texts = ["at", "kind", "found", "why", "done"].map((name) => row?.[name]);
-  return texts.every((text) => typeof text === "string") ? [row as unknown as RepairEventRow] : [];
+  if (!texts.every((text) => typeof text === "string")) return [];
+  const [kind] = STORED_KINDS.entries().find(([, stored]) => stored === row?.["kind"]) ?? [];
+  return [{ ...row, ...(kind && { kind }) } as RepairEventRow];
 }

@@ -46,11 +46,6 @@ export function histogramOf(name: string, help: string, histogram: Histogram): H
   return { name, help, type: "histogram", histograms: () => [{ histogram }] };
 }
 
-/** A metric, and the same samples under the name that it had in an earlier release. */
-export function withAlias(name: string, metric: Metric): Metric[] {
-  return [metric, { ...metric, name, help: `Alias of ${metric.name}.` }];
-}
-
 export function exposition(sources: readonly MetricSource[]): string {
   const byName = [...sources].sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
   const lines: string[] = [];

@@ -84,15 +84,6 @@ test("cluster view: no quorum although a majority responds → says that too few
   assert.match(summary, /no quorum: 3 of 3 voting members respond, but too few of them can vote/);
 });
 
-test("cluster view: the newest backup may be that of a 0.2.0 member", () => {
-  const seen = observation(
-    0,
-    "holdfast_backup_last_snapshot_timestamp_seconds 5",
-    "holdfast_backup_last_image_timestamp_seconds 8",
-  );
-  assert.equal(clusterStateOf(seen, undefined).backupAtMs, 8_000);
-});
-
 test("cluster view: the restorable range is that of the uploading member with the newest backups", () => {
   const page = (oldest: number, since: number, log: number): string =>
     Object.entries({ oldest, continuous_since: since, log, last_snapshot: 50 })

@@ -3,7 +3,7 @@
  * `holdfast health` prints. Does no I/O.
  */
 import { incidentsOf } from "#assessment";
-import { formerMetricName, plural, secondsText } from "#base";
+import { plural, secondsText } from "#base";
 import type { Assessment, ClusterPoll, MemberPoll, MetricsPage } from "#verdict";
 import type { ClusterView, FleetView, RestorableView, ChartSample } from "./api.ts";
 import { zonesOf } from "./zone-view.ts";
@@ -24,10 +24,8 @@ export function clusterStateOf(
 ): ClusterState {
   const { atMs, poll, assessment } = observation;
   const { rows, findings, isHealthy, failureTolerance, leader } = assessment;
-  const metric = (...names: string[]) =>
-    largest(poll.members.flatMap((one) => names.map((name) => one.metrics?.value(name))));
-  const lastBackup = "holdfast_backup_last_snapshot_timestamp_seconds";
-  const backupSeconds = metric(lastBackup, formerMetricName(lastBackup));
+  const metric = (name: string) => largest(poll.members.map((one) => one.metrics?.value(name)));
+  const backupSeconds = metric("holdfast_backup_last_snapshot_timestamp_seconds");
   const isDown = failureTolerance < 0 || leader === undefined;
   const hasError = findings.some(({ severity }) => severity === "error");
   const isHoldfast = poll.members.some(

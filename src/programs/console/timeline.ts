@@ -3,7 +3,6 @@
  * as elections, are detected by comparing each poll of the cluster with the previous poll.
  */
 import type { MemberRow } from "#assessment";
-import { eventKindName } from "#base";
 import type { RepairEventRow } from "#verdict";
 import type { FleetView, TimelineEvent } from "./api.ts";
 
@@ -31,7 +30,7 @@ export class Timeline {
       this.#add({
         at,
         kind: "integrity",
-        text: `${member}, ${eventKindName(kind)}: ${found}`,
+        text: `${member}, ${kind}: ${found}`,
         detail,
       });
     }

@@ -59,7 +59,7 @@ test("completion bash: offers commands, subcommands, flags and values (CT-30)", 
 
 test("completion: zsh, fish and powershell scripts name every command and flag (CT-30)", async () => {
   const texts = await Promise.all(["zsh", "fish", "powershell"].map(script));
-  for (const entry of CTL.commands.filter(({ name }) => name !== "care log")) {
+  for (const entry of CTL.commands) {
     const { flags } = await entry.load();
     for (const text of texts) {
       for (const word of [...entry.name.split(" "), ...flags.map(({ name }) => name)]) {

@@ -118,13 +118,6 @@ export const CLUSTER_COMMANDS: readonly CtlCommandEntry[] = [
   },
   {
     group: "Cluster",
-    name: "care log",
-    isHidden: true,
-    summary: "Alias of repair log, with the event kinds as they are stored",
-    load: async () => (await import("./commands/repair-log.ts")).storedRepairEvents,
-  },
-  {
-    group: "Cluster",
     name: "endpoint health",
     summary: "Checks the health of each endpoint",
     load: async () => (await endpoint()).endpointHealth,
@@ -180,7 +173,7 @@ export const CLUSTER_COMMANDS: readonly CtlCommandEntry[] = [
   {
     group: "Cluster",
     name: "snapshot save",
-    // Keep "snapshot s" working for scripts: up to 0.6.0 it was an unambiguous abbreviation.
+    // etcdctl has no other snapshot command, so it accepts this abbreviation.
     aliases: ["snapshot s"],
     summary: "Saves a snapshot of a member's store to a file",
     load: async () => (await import("./commands/snapshot-save.ts")).snapshotSave,

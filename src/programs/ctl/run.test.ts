@@ -64,7 +64,7 @@ test("ctl help: lists all commands, a group, one command, and the global options
   assert.equal(root.code, 0);
   for (const { name, summary } of COMMANDS) {
     const isListed = root.stdout.includes(name) && root.stdout.includes(summary);
-    assert.equal(isListed, name !== "care log", name);
+    assert.ok(isListed, name);
   }
   assert.equal((await run(["--help"])).stdout, root.stdout);
   assert.match((await run(["lease"])).stdout, /lease timetolive {2}/);

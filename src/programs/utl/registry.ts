@@ -62,7 +62,7 @@ const COMMANDS: readonly UtlEntry[] = [
   },
   {
     name: "defrag",
-    // Keep `d` for existing scripts: up to 0.4.0 it was an unambiguous abbreviation of `defrag`.
+    // etcdutl has no other command that begins with "d", so it accepts this abbreviation.
     aliases: ["d"],
     summary: "Defragments the store of a stopped member",
     load: async () => (await import("./defrag-command.ts")).defrag,

@@ -150,8 +150,10 @@ test("open routes with authentication enabled", async (t) => {
     assert.ok((await index()) - before < writes);
   });
 
-  for (const route of ["/health/details", "/care"]) {
-    await t.test(`${route}: users get members; only root gets state hash and events`, async () => {
+  await t.test(
+    "/health/details: users get members; only root gets state hash and events",
+    async () => {
+      const route = "/health/details";
       const fields = async (init: RequestInit): Promise<string> => {
         const page = JSON.parse((await ask(host.clientUrl + route, init)).body) as object;
         return ["members", "warnings", "digest", "log"].filter((name) => name in page).join();
@@ -164,8 +166,8 @@ test("open routes with authentication enabled", async (t) => {
       for (const header of [basic("root:wrong"), "forged.1"]) {
         assert.equal((await ask(host.clientUrl + route, as(header))).status, 401);
       }
-    });
-  }
+    },
+  );
 
   await t.test("/health/load and top --by: only root gets names; /metrics has none", async () => {
     const user = `${SECRET}:${SECRET}-secret`;
@@ -197,10 +199,8 @@ test("open routes with authentication enabled", async (t) => {
       const healthy = await run(user, "health");
       assert.equal(healthy.code, 0, healthy.stderr);
       assert.match(healthy.stdout, /h1 +.*leader/);
-      for (const name of ["repair", "care"]) {
-        assert.match((await run(user, name, "log")).stderr, /need a user with the role root/);
-        assert.equal((await run("--user=root:root-secret", name, "log")).code, 0);
-      }
+      assert.match((await run(user, "repair", "log")).stderr, /need a user with the role root/);
+      assert.equal((await run("--user=root:root-secret", "repair", "log")).code, 0);
     },
   );
 });

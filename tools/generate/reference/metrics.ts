@@ -3,7 +3,6 @@
  * that imports #prometheus, every string that looks like a metric name must be a definition that
  * this file can parse. host-metrics.test.ts compares the result with what a member exports.
  */
-import { formerMetricName } from "#base";
 import { prose, sentence } from "./markdown.ts";
 import { sources } from "./source.ts";
 
@@ -24,7 +23,7 @@ const BEFORE = /(counter|gauge|histogram)\w*["(][\w\s,{:]*$/i;
 const SECTIONS: Readonly<Record<string, RegExp>> = {
   "Server and Raft":
     /^etcd_(server|cluster|debugging_(server|auth))_|^holdfast_(leader|election|replica|server)_/,
-  "Health and repair": /^holdfast_(health|care|repair|digest|quarantined|verif)/,
+  "Health and repair": /^holdfast_(health|repair|digest|quarantined|verif)/,
   "Keys, watches and leases": /^etcd_(mvcc|debugging)_/,
   Disk: /^(etcd|holdfast)_(disk|snap)_/,
   "Network and gRPC": /^(etcd_network|grpc|holdfast_(peer|connections|tls))_/,
@@ -50,12 +49,6 @@ function parse({ 0: matched, 1: name = "", input, index }: RegExpExecArray): Def
   );
 }
 
-function withAlias(metric: Definition): Definition[] {
-  const name = formerMetricName(metric.name);
-  if (name === metric.name || !name.startsWith("holdfast_backup_")) return [metric];
-  return [metric, { ...metric, name, help: `Alias of ${metric.name}.` }];
-}
-
 function entry({ name, type, help }: Definition): string[] {
   return [`### \`${name}\``, prose(`${sentence(type)} ${help}`)];
 }
@@ -66,7 +59,6 @@ export function metrics(): string[] {
     // Join the string literals of a help text that spans several lines.
     .map((source) => source.replaceAll(/" \+\s+"/g, ""))
     .flatMap((source) => Array.from(source.matchAll(NAME), parse))
-    .flatMap(withAlias)
     .toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const titles = Object.keys(SECTIONS);
   const groups = Map.groupBy(all, ({ name }) => titles.find((one) => SECTIONS[one]?.test(name)));

@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { parseRepairEvents } from "#verdict";
-import { eventsText, repairEvents, storedRepairEvents } from "./repair-log.ts";
+import { eventsText, repairEvents } from "./repair-log.ts";
 
 const row = {
   at: "2026-11-21T17:00:00.000Z",
@@ -33,8 +33,8 @@ test("parseRepairEvents: returns undefined for an invalid page, and tolerates mi
   assert.match(repairEvents.description ?? "", /merged by time/);
 });
 
-test("repair log: prints an event's standard kind, and its alias prints the stored kind", async (t) => {
-  const page = JSON.stringify({ log: [{ ...row, kind: "room" }] });
+test("repair log: prints the events that a member's page lists", async (t) => {
+  const page = JSON.stringify({ log: [row] });
   const server = createServer((_request, response) => response.end(page)).listen(0, "127.0.0.1");
   t.after(() => server.close());
   await once(server, "listening");
@@ -49,8 +49,6 @@ test("repair log: prints an event's standard kind, and its alias prints the stor
     client: async () => ({ endpoints, cluster, credentialHeaders: () => ({}) }),
     out: (text: string) => kinds.push(JSON.parse(text)[0].kind),
   };
-  for (const command of [repairEvents, storedRepairEvents]) {
-    await command.run(context as never, [], flags as never);
-  }
-  assert.deepEqual(kinds, ["space recovered", "room"]);
+  await repairEvents.run(context as never, [], flags as never);
+  assert.deepEqual(kinds, ["difference"]);
 });

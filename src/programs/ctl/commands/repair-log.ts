@@ -1,5 +1,5 @@
 /** `repair log`: prints the integrity and repair events from each member's journal. */
-import { eventKindName, quote } from "#base";
+import { quote } from "#base";
 import { badArgs, CliError, CliExit, Exit, singleFlag, textFlag } from "#cli";
 import type { ClusterMember } from "#client";
 import { type ClusterReader, fetchDetails, listByFirst } from "#health-report";
@@ -9,50 +9,39 @@ import { clusterReaderOf } from "../health/cluster-reader.ts";
 
 const PAGE_MS_MAX = 5_000;
 
-export const repairEvents = logCommand(eventKindName);
-/**
- * The `care log` command, which is the name that `repair log` had in 0.2.0. It prints each event's
- * kind as it is stored, without translating it to the current name.
- */
-export const storedRepairEvents = logCommand((kind) => kind);
-
-function logCommand(kindName: (kind: string) => string): Command {
-  return {
-    usage: "[options]",
-    description:
-      "Each entry records a finding, the reason for the decision, and the action taken. Entries\n" +
-      "of all members are merged by time. Exits with 1 if a member cannot be queried.",
-    examples: [
-      { line: "etcdctl repair log", says: "events of all members" },
-      {
-        line: "etcdctl repair log --member m2 -w json",
-        says: "events of one member, machine-readable",
-      },
-    ],
-    flags: [singleFlag(textFlag("member", "", "query only the member with this name or ID"))],
-    run: async (context, args, flags) => {
-      if (args.length > 0) throw badArgs("repair log takes no arguments");
-      const format = context.requireFormat("simple", "json");
-      const client = await context.client();
-      const { members } = await listByFirst(client, PAGE_MS_MAX);
-      const wanted = flags.text("member");
-      const asked = members.filter(
-        ({ name, id }) => wanted === "" || name === wanted || id.toString(16) === wanted,
-      );
-      if (asked.length === 0) throw new CliError(`member ${quote(wanted)} not found`);
-      const reader = clusterReaderOf(context, client, PAGE_MS_MAX);
-      const results = await Promise.allSettled(asked.map((member) => rowsOf(reader, member)));
-      const rows = results
-        .flatMap((one) => (one.status === "fulfilled" ? one.value : []))
-        .map((row) => ({ ...row, kind: kindName(row.kind) }));
-      rows.sort((a, b) => (a.at < b.at ? -1 : a.at > b.at ? 1 : 0));
-      context.out(format === "json" ? `${JSON.stringify(rows)}\n` : eventsText(rows));
-      const failed = results.filter((one) => one.status === "rejected");
-      for (const { reason } of failed) context.err(`${(reason as Error).message}\n`);
-      if (failed.length > 0) throw new CliExit(Exit.ERROR);
+export const repairEvents: Command = {
+  usage: "[options]",
+  description:
+    "Each entry records a finding, the reason for the decision, and the action taken. Entries\n" +
+    "of all members are merged by time. Exits with 1 if a member cannot be queried.",
+  examples: [
+    { line: "etcdctl repair log", says: "events of all members" },
+    {
+      line: "etcdctl repair log --member m2 -w json",
+      says: "events of one member, machine-readable",
     },
-  };
-}
+  ],
+  flags: [singleFlag(textFlag("member", "", "query only the member with this name or ID"))],
+  run: async (context, args, flags) => {
+    if (args.length > 0) throw badArgs("repair log takes no arguments");
+    const format = context.requireFormat("simple", "json");
+    const client = await context.client();
+    const { members } = await listByFirst(client, PAGE_MS_MAX);
+    const wanted = flags.text("member");
+    const asked = members.filter(
+      ({ name, id }) => wanted === "" || name === wanted || id.toString(16) === wanted,
+    );
+    if (asked.length === 0) throw new CliError(`member ${quote(wanted)} not found`);
+    const reader = clusterReaderOf(context, client, PAGE_MS_MAX);
+    const results = await Promise.allSettled(asked.map((member) => rowsOf(reader, member)));
+    const rows = results.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
+    rows.sort((a, b) => (a.at < b.at ? -1 : a.at > b.at ? 1 : 0));
+    context.out(format === "json" ? `${JSON.stringify(rows)}\n` : eventsText(rows));
+    const failed = results.filter((one) => one.status === "rejected");
+    for (const { reason } of failed) context.err(`${(reason as Error).message}\n`);
+    if (failed.length > 0) throw new CliExit(Exit.ERROR);
+  },
+};
 
 async function rowsOf(reader: ClusterReader, member: ClusterMember): Promise<RepairEventRow[]> {
   const name = member.name || member.id.toString(16);

@@ -48,13 +48,12 @@ test("health: asks for credentials if there is no leader and /health/details req
   await assert.rejects(pollCluster(reader, ["http://a:2379"]), /needs credentials; pass --user/);
 });
 
-test("pollCluster: falls back to the older /care page if /health/details is missing", async () => {
+test("pollCluster: reads a member's revision and events from /health/details", async () => {
   const page = JSON.stringify({ clusterId: "9", revision: 5, log: [{ kind: "damage" }] });
   const reader = clusterReaderOf(ETCD);
   const pages: Record<string, string> = {
     "http://a:2379/health/details": page,
-    "http://b:2379/health/details": "404 page not found\n",
-    "http://b:2379/care": page,
+    "http://b:2379/health/details": page,
   };
   const { members } = await pollCluster({
     ...reader,
@@ -560,11 +559,10 @@ test("healthJson: lists the members with their roles and figures", async () => {
   assert.equal(members[1]?.fsyncSeconds, Number.MAX_VALUE);
 });
 
-test("healthJson: the old fields `spare` and `troubles` repeat `failureTolerance` and `problems`", async () => {
+test("healthJson: has the failure tolerance and the problems", async () => {
   const json = JSON.parse(healthJson(await found(but("b", { state: "down" }))));
-  assert.deepEqual([json.failureTolerance, json.spare], [0, 0]);
+  assert.equal(json.failureTolerance, 0);
   assert.match(json.problems[0], /^the cluster cannot tolerate another voter failure/);
-  assert.deepEqual(json.troubles, json.problems);
 });
 
 /** Members a, b, c and so on, in the zones of `layout`. "?" is no zone, and "-" means down. */

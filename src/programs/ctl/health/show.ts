@@ -1,13 +1,6 @@
 /** Formats a health assessment as text or JSON, and the changes between two assessments. */
 import { incidentLines, incidentsOf, type MemberRow } from "#assessment";
-import {
-  bytesText,
-  formerHealthFields,
-  PRIORITY_DEFAULT,
-  secondsText,
-  styled,
-  type TextStyle,
-} from "#base";
+import { bytesText, PRIORITY_DEFAULT, secondsText, styled, type TextStyle } from "#base";
 import { columnBlock, columns } from "#cli";
 import { type Assessment, tlsHintOf } from "#verdict";
 import { zoneTable } from "../zone-table.ts";
@@ -145,7 +138,7 @@ function summaryOf(found: Assessment): string {
 /** The assessment as one line of JSON. Unknown numbers are left out. */
 export function healthJson(found: Assessment): string {
   const { rows: members, lines: _, ...rest } = found;
-  return `${JSON.stringify({ ...rest, members, ...formerHealthFields(found) })}\n`;
+  return `${JSON.stringify({ ...rest, members })}\n`;
 }
 
 /** One line for each change between two assessments, prefixed with the time `at`. */

@@ -17,14 +17,7 @@ const HELD_BYTES_MAX = 64 * 1024;
  * HTTP paths served before the member is ready, with their subpaths (/livez/serializable_read).
  * Other paths must wait: tools take any response from /version to mean that the member is ready.
  */
-const EARLY_PAGES: ReadonlySet<string> = new Set([
-  "health",
-  "livez",
-  "readyz",
-  "metrics",
-  "care",
-  "fleet",
-]);
+const EARLY_PAGES: ReadonlySet<string> = new Set(["health", "livez", "readyz", "metrics", "fleet"]);
 
 interface Held {
   readonly connection: Connection;

@@ -1,10 +1,9 @@
 /** Metrics of scheduled backups. */
 import type { BackupMetrics } from "#backup";
-import { formerMetricName } from "#base";
-import { counter, gauge, type Metric, type MetricSource, withAlias } from "#prometheus";
+import { counter, gauge, type Metric, type MetricSource } from "#prometheus";
 
 export function backupMetrics(metrics: BackupMetrics): MetricSource[] {
-  return [...counters(metrics), ...gauges(metrics)].flatMap(withFormerName);
+  return [...counters(metrics), ...gauges(metrics)];
 }
 
 function counters(metrics: BackupMetrics): Metric[] {
@@ -99,9 +98,4 @@ function gauges(metrics: BackupMetrics): Metric[] {
       () => (metrics.restorable?.continuousSinceMs ?? 0) / 1000,
     ),
   ];
-}
-
-function withFormerName(source: Metric): MetricSource | readonly MetricSource[] {
-  const formerName = formerMetricName(source.name);
-  return formerName === source.name ? source : withAlias(formerName, source);
 }

@@ -41,7 +41,7 @@ async function memberAtRest(): Promise<Member> {
   const service = await Service.open();
   const { member } = service;
   const { recovered, cluster, alarms } = member.core;
-  recovered.eventLog.counts.set("damage", 1).set("room", 2);
+  recovered.eventLog.counts.set("damage", 1).set("space recovered", 2);
   cluster.changes.promotionFailures.set("MemberLearnerNotReady", 2);
   cluster.leadership.changes = 3;
   alarms.noSpace();
@@ -203,35 +203,27 @@ test("metrics: connections that were refused are counted (FR-07)", async () => {
   assert.ok((await metricsPage()).includes("\nholdfast_connections_refused_total 3\n"));
 });
 
-test("metrics: repair events are counted under both the current and the former metric name", async () => {
+test("metrics: repair events are counted by kind", async () => {
   const page = await metricsPage();
   assert.ok(page.includes('\nholdfast_repair_events_total{kind="damage"} 1\n'));
-  assert.ok(page.includes('\nholdfast_care_events_total{kind="damage"} 1\n'));
   assert.ok(page.includes('\nholdfast_repair_events_total{kind="space recovered"} 2\n'));
-  assert.ok(page.includes('\nholdfast_care_events_total{kind="room"} 2\n'));
 });
 
-test("metrics: the latest backup is reported", async () => {
-  const page = await metricsPage();
-  assert.ok(page.includes("\nholdfast_backup_images_total 3\n"));
-  assert.ok(page.includes("\nholdfast_backup_last_image_timestamp_seconds 1800000000\n"));
-});
-
-test("metrics: the backup metrics keep their names of 0.2.0 as aliases", async () => {
+test("metrics: backups are counted, and the latest is described", async () => {
   const page = await metricsPage();
   const valueOf = (name: string) =>
     new RegExp(`^holdfast_backup_${name} (.*)$`, "m").exec(page)?.[1];
-  for (const [name, alias, value] of [
-    ["snapshots_total", "images_total", "3"],
-    ["snapshot_failures_total", "image_failures_total", "2"],
-    ["snapshot_mismatches_total", "image_mismatches_total", "1"],
-    ["log_segments_total", "log_pieces_total", "4"],
-    ["last_snapshot_timestamp_seconds", "last_image_timestamp_seconds", "1800000000"],
-    ["last_snapshot_revision", "last_image_revision", "7"],
-    ["last_snapshot_duration_seconds", "last_image_duration_seconds", "5"],
-    ["last_snapshot_bytes", "last_image_bytes", "6"],
+  for (const [name, value] of [
+    ["snapshots_total", "3"],
+    ["snapshot_failures_total", "2"],
+    ["snapshot_mismatches_total", "1"],
+    ["log_segments_total", "4"],
+    ["last_snapshot_timestamp_seconds", "1800000000"],
+    ["last_snapshot_revision", "7"],
+    ["last_snapshot_duration_seconds", "5"],
+    ["last_snapshot_bytes", "6"],
   ] as const) {
-    assert.deepEqual([valueOf(name), valueOf(alias)], [value, value], name);
+    assert.equal(valueOf(name), value, name);
   }
 });
 

@@ -69,7 +69,7 @@ test("DiskMonitor: a nearly full disk raises NOSPACE and logs one event, and fre
   assert.deepEqual(await check(), ["space", "raise"]);
   assert.deepEqual(await check(), ["raise"], "the alarm may have been refused");
   space.freeBytes = 2 * GIB;
-  assert.deepEqual(await check(), ["room"]);
+  assert.deepEqual(await check(), ["space recovered"]);
   state.isCleared = false;
   monitor.tick(0);
   state.isCleared = true;
@@ -81,7 +81,11 @@ test("DiskMonitor: a nearly full disk raises NOSPACE and logs one event, and fre
   state.hasQuota = false;
   await check();
   space.freeBytes = 2 * GIB;
-  assert.deepEqual(await check(), ["room"], "the quota is used up as well: not its alarm");
+  assert.deepEqual(
+    await check(),
+    ["space recovered"],
+    "the quota is used up as well: not its alarm",
+  );
   monitor.tick(200);
   assert.deepEqual(state.done, []);
   monitor.close();
@@ -118,11 +122,11 @@ test("DiskMonitor: the disk is the only cause of NOSPACE if free space would cle
 
 test("DiskMonitor: an alarm from before a restart is cleared when there is space (QU-02)", async () => {
   const { monitor, check, state } = setUp([
-    { kind: "room" },
+    { kind: "space recovered" },
     { kind: "space" },
     { kind: "damage" },
   ]);
-  assert.deepEqual(await check(), ["room"]);
+  assert.deepEqual(await check(), ["space recovered"]);
   monitor.tick(0);
   assert.deepEqual(state.done, ["clear"]);
   monitor.close();
@@ -132,7 +136,7 @@ test("DiskMonitor: an alarm from before a restart is cleared when there is space
 test("DiskMonitor: an alarm from before a restart is cleared even if the event log lacks it (QU-02)", async () => {
   const { monitor, check, state } = setUp();
   state.hasAlarm = true;
-  assert.deepEqual(await check(), ["room"]);
+  assert.deepEqual(await check(), ["space recovered"]);
   monitor.tick(0);
   assert.deepEqual(state.done, ["clear"]);
   monitor.close();
@@ -171,7 +175,7 @@ test("DiskMonitor: an alarm raised for another reason stays although there is sp
 test("DiskMonitor: keeps clearing NOSPACE, which may commit late, until there has been a leader for ten seconds (QU-02)", async () => {
   const { monitor, raft, check, state } = setUp([{ kind: "space" }]);
   raft.leader = 0n;
-  assert.deepEqual(await check(), ["room"]);
+  assert.deepEqual(await check(), ["space recovered"]);
   for (const nowMs of [0, 5_000, 15_000]) monitor.tick(nowMs);
   raft.leader = 1n;
   for (const nowMs of [15_050, 25_000, 25_050, 25_100]) monitor.tick(nowMs);

@@ -75,7 +75,9 @@ export class DiskMonitor {
   constructor(options: DiskMonitorOptions) {
     this.#options = options;
     const { disk, paths, timers, eventLog } = options;
-    const last = eventLog.rows.findLast(({ kind }) => kind === "space" || kind === "room");
+    const last = eventLog.rows.findLast(
+      ({ kind }) => kind === "space" || kind === "space recovered",
+    );
     this.#isLow = last?.kind === "space";
     this.#space = new DiskSpace({
       disk,
@@ -225,7 +227,7 @@ export class DiskMonitor {
     const isOurs = hasQuota() && !alarms.needsOperator;
     this.#startClearing(isOurs);
     eventLog.note({
-      kind: "room",
+      kind: "space recovered",
       found: wasLow ? "the disk has free space again" : "NOSPACE was raised before this start",
       why: `free space is at least 1.5 times the reserve${isOurs ? WITHIN_LIMITS : ""}`,
       done: isOurs

@@ -1,5 +1,4 @@
 /** Integrity and repair metrics, which etcd does not have (docs/internals/integrity.md). */
-import { eventKindName } from "#base";
 import { type Consistency, diskReserveOf, type EventLog } from "#integrity";
 import { counter, gauge, type MetricSource } from "#prometheus";
 import type { CurrentState } from "../store/state-ref.ts";
@@ -13,20 +12,6 @@ export function repairMetrics(core: {
 }): MetricSource[] {
   const { state, eventLog, repair, consistency } = core;
   const { chain } = state.current;
-  const eventCounter = (
-    name: string,
-    help: string,
-    label: (kind: string) => string,
-  ): MetricSource => ({
-    name,
-    help,
-    type: "counter",
-    samples: () =>
-      [...eventLog.counts].map(([kind, value]) => ({
-        labels: { kind: label(kind) },
-        value,
-      })),
-  });
   return [
     gauge("holdfast_quarantined", "1 while this member is quarantined.", () =>
       Number(repair.isQuarantined),
@@ -49,16 +34,12 @@ export function repairMetrics(core: {
       "Completed scrubber passes over store and WAL.",
       () => repair.files.scrubber.passes,
     ),
-    eventCounter(
-      "holdfast_repair_events_total",
-      "Integrity and repair events, by kind.",
-      eventKindName,
-    ),
-    eventCounter(
-      "holdfast_care_events_total",
-      "Alias of holdfast_repair_events_total, with the kinds as they are stored.",
-      (kind) => kind,
-    ),
+    {
+      name: "holdfast_repair_events_total",
+      help: "Integrity and repair events, by kind.",
+      type: "counter",
+      samples: () => [...eventLog.counts].map(([kind, value]) => ({ labels: { kind }, value })),
+    },
     ...diskMetrics(repair.files.storeDiskSpace),
   ];
 }

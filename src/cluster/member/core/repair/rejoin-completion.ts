@@ -68,7 +68,7 @@ export class RejoinCompletion {
     this.#rejoin = undefined;
     eventLog.note(
       {
-        kind: "time travel",
+        kind: "disk rollback",
         found: `member ${formatId(rejoin.oldId)} has rejoined the cluster under a new ID`,
         why:
           "a member needs a new ID if its data was lost, was rolled back or belonged to another " +

@@ -313,7 +313,7 @@ export class RollbackRecovery {
                 "disk rollback detected; " +
                 "leaving Raft and asking the leader to replace this member",
             };
-      eventLog.note({ kind: "time travel", found: loss.evidence, ...outcome });
+      eventLog.note({ kind: "disk rollback", found: loss.evidence, ...outcome });
     }
     this.#enter({ name: "recording", loss });
     void this.#step();
