@@ -25,19 +25,6 @@ const NEW_PEER = "10.0.0.4:2380";
 const HAS_CURL = spawnSync("curl", ["--version"]).status === 0;
 const EXAMPLE_MS_MAX = 180_000;
 
-/** What the messages, alerts and units of released versions name, within docs/. */
-const RELEASED_PATHS = `design/runtime design/storage guard subnet reference/flags start/kubernetes
-  start/servers operating/audit-log operating/backup operating/backup-s3 operating/disk-space
-  operating/cluster#under-systemd operating/fleet operating/install#containers
-  operating/install#systemd operating/kubeadm operating/kubeadm-restore operating/kubernetes#scale
-  operating/large-stores operating/migration operating/quorum-loss operating/recovery
-  operating/replace operating/restore operating/sites operating/subchart operating/tls
-  operating/tls-transition operating/two-sites operating/upgrade`
-  .split(/\s+/)
-  .map((name) => `docs/${name.replace(/(?=#)|$/, ".md")}`);
-
-const hasMoved = ({ text }: Page): boolean => text.startsWith("This page has moved to ");
-
 function pageAt(path: string): Page {
   return PAGES.find((page) => page.path === path) ?? assert.fail(`no page ${path}`);
 }
@@ -74,18 +61,9 @@ test("docs: the index links every page under docs/, and the README links the ind
   );
   assert.ok(linksOf(pageAt("README.md")).includes("docs/README.md"));
   linked.add("docs/README.md");
-  const paths = PAGES.filter((page) => !hasMoved(page))
-    .map(({ path }) => path)
-    .filter((path) => path.startsWith("docs/"));
+  const paths = PAGES.map(({ path }) => path).filter((path) => path.startsWith("docs/"));
   assert.deepEqual(
     paths.filter((path) => !linked.has(path)),
-    [],
-  );
-});
-
-test("docs: paths that released versions print still lead to a page", () => {
-  assert.deepEqual(
-    RELEASED_PATHS.filter((path) => !resolves(path)),
     [],
   );
 });

@@ -30,11 +30,6 @@ test("site: links that leave the manual → their targets become pages", () => {
   assert.match(String(pages.get("repository/bench/run_sh.md")), /```sh\ntrue\n```/);
 });
 
-test("site: a page that has moved → excluded from search", () => {
-  const pages = collectPages(tree({ "docs/README.md": "This page has moved to another." }));
-  assert.match(String(pages.get("index.md")), /^---\nsearch: false\n/);
-});
-
 test("site: a link to a missing file or anchor → reported", () => {
   assert.throws(() => collectPages(tree({ "docs/README.md": "[a](b.md)" })), /dead link: b.md/);
   const site = tree({

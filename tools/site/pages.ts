@@ -58,8 +58,7 @@ export function collectPages(root: string): Map<string, string | Buffer> {
       paths.add(target);
       return `](/${sitePath(target)}${anchor})`;
     };
-    const frontMatter = text.startsWith("This page has moved") ? UNSEARCHED : "";
-    return frontMatter + text.replace(CODE_OR_LINK, relink);
+    return text.replace(CODE_OR_LINK, relink);
   };
   const pages = new Map<string, string | Buffer>();
   // The loop also visits the paths that it adds.
