@@ -25,9 +25,6 @@ export const READY_CHECKS: Checks = new Map<string, Check>([
   ["non_learner", nonLearner],
 ]);
 
-/** Alternative check names that requests may use. Responses and metrics never use an alias. */
-export const CHECK_ALIASES: Readonly<Record<string, string>> = { time_travel: "disk_rollback" };
-
 /**
  * Checks that a local read works. A member quarantined for corruption passes although it rejects
  * reads, because a failed liveness check would get it restarted.
@@ -93,7 +90,7 @@ export async function runChecks(
   const lines: string[] = [];
   let hasFailed = false;
   for (const [name, check] of checks) {
-    if (excluded.has(name) || excluded.has(CHECK_ALIASES[name] ?? name)) continue;
+    if (excluded.has(name)) continue;
     const failure = await check(probe);
     if (OWN_CHECKS.has(name) && failure === undefined && checks.size > 1) continue;
     counts.note(type, name, failure === undefined);

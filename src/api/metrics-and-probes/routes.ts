@@ -19,14 +19,7 @@ import {
 } from "#io";
 import { type Audience, audienceOf, refusalUnlessRoot } from "./audience.ts";
 import { detailsOf } from "./details-page.ts";
-import {
-  CHECK_ALIASES,
-  CheckCounts,
-  type Checks,
-  LIVE_CHECKS,
-  READY_CHECKS,
-  runChecks,
-} from "./checks.ts";
+import { CheckCounts, type Checks, LIVE_CHECKS, READY_CHECKS, runChecks } from "./checks.ts";
 import { exposition, type MetricSource } from "#prometheus";
 import { HealthPage } from "./health.ts";
 import { loadPage } from "./load-page.ts";
@@ -107,8 +100,7 @@ export function openMonitoring(options: MonitoringOptions): Monitoring {
       runChecks(probe, { type, checks: subset, counts }, request);
     probes.set(`/${type}`, run(checks));
     for (const [name, check] of checks) {
-      const route = run(new Map([[name, check]]));
-      probes.set(`/${type}/${name}`, route).set(`/${type}/${CHECK_ALIASES[name] ?? name}`, route);
+      probes.set(`/${type}/${name}`, run(new Map([[name, check]])));
     }
   }
   const details = byAudience(options, (who) => json(detailsOf(member, who, options.findings)));

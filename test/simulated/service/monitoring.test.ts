@@ -122,9 +122,9 @@ test("monitoring: /livez and /readyz, alone, verbose and with exclusions (HT-04,
   assert.equal((await get("/livez")).status, 200);
 });
 
-test("monitoring: a disk rollback fails the /readyz check time_travel, which is also served under the name disk_rollback (HT-05)", async (t) => {
+test("monitoring: a disk rollback fails the /readyz check time_travel (HT-05)", async (t) => {
   const { service, get } = await setUp();
-  assert.deepEqual(answer(await get("/readyz/disk_rollback?verbose")), [
+  assert.deepEqual(answer(await get("/readyz/time_travel?verbose")), [
     200,
     "[+]time_travel ok\nok\n",
   ]);
@@ -132,12 +132,10 @@ test("monitoring: a disk rollback fails the /readyz check time_travel, which is 
   t.mock.getter(service.member, "rollbackEvidence", () => "its log ends at 3");
   t.mock.method(service.member, "faults", () => [{ ...finding, isBlocking: true }]);
   assert.equal((await get("/readyz")).status, 503);
-  for (const name of ["time_travel", "disk_rollback"]) {
-    const [status, body] = answer(await get(`/readyz/${name}`));
-    assert.equal(status, 503);
-    assert.match(String(body), /^\[-\]time_travel failed: .*its log ends at 3/);
-    assert.equal((await get(`/readyz?exclude=${name}`)).status, 200);
-  }
+  const [status, body] = answer(await get("/readyz/time_travel"));
+  assert.equal(status, 503);
+  assert.match(String(body), /^\[-\]time_travel failed: .*its log ends at 3/);
+  assert.equal((await get("/readyz?exclude=time_travel")).status, 200);
 });
 
 test("monitoring: a read hits a corrupt record → DataLoss, one CORRUPT alarm, and /health reports it (HT-01, MA-02)", async () => {
