@@ -14,15 +14,21 @@ const NAMES = [
   "fs-native-extensions",
   "@badrap/valita",
   "@node-rs/crc32",
+  "@exodus/bytes",
 ];
+
+/** What the program imports from the package, for those that have no main module. */
+const SUBMODULES = new Map([["@exodus/bytes", "@exodus/bytes/encoding-lite.js"]]);
+
+export const specifierOf = (name) => SUBMODULES.get(name) ?? name;
 
 /** Opens the function that each file of the program holds. */
 export const FUNCTION_START = "(function (exports, require, module, __filename, __dirname) {";
 
 export const fileOf = (name) => `package-${name.replace(/^@.*\//, "")}.code.js`;
 
-/** The file for each package. */
-export const PACKAGES = new Map(NAMES.map((name) => [name, fileOf(name)]));
+/** The file for each package, by the specifier that imports it. */
+export const PACKAGES = new Map(NAMES.map((name) => [specifierOf(name), fileOf(name)]));
 
 /** An optional addon for MessagePack, which the store does not use. */
 const withoutMessagePackAddon = {

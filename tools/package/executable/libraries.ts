@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { build, type Plugin } from "esbuild";
-import { FUNCTION_START, fileOf, noticesOf } from "../../build/program/packages.mjs";
+import { FUNCTION_START, fileOf, noticesOf, specifierOf } from "../../build/program/packages.mjs";
 
 /** What replaces the modules with which a package searches the file system for its addon. */
 function substitutesIn(name: string): [RegExp, string][] {
@@ -42,7 +42,7 @@ export async function bundleLibraries(
   const inputs = names.map((name) => join(tree, "node_modules", name));
   for (const name of names) {
     const { metafile } = await build({
-      stdin: { contents: `module.exports = require("${name}")`, resolveDir: tree },
+      stdin: { contents: `module.exports = require("${specifierOf(name)}")`, resolveDir: tree },
       absWorkingDir: tree,
       outfile: join(directory, fileOf(name)),
       bundle: true,
@@ -61,6 +61,6 @@ export async function bundleLibraries(
     });
     inputs.push(...Object.keys(metafile.inputs).map((path) => join(tree, path)));
   }
-  const packages = Object.fromEntries(names.map((name) => [name, fileOf(name)]));
+  const packages = Object.fromEntries(names.map((name) => [specifierOf(name), fileOf(name)]));
   return { packages, notices: noticesOf(inputs) };
 }
