@@ -1,5 +1,6 @@
 /** IPv4 and IPv6 addresses and networks. Parsers return undefined for anything malformed. */
-import { isIP, SocketAddress } from "node:net";
+import { isIP } from "node:net";
+import ipaddr from "ipaddr.js";
 
 export type Family = 4 | 6;
 
@@ -22,12 +23,8 @@ export function blockSize(family: Family, prefixLength: number): bigint {
 }
 
 export function formatAddress(family: Family, value: bigint): string {
-  if (family === 4) return [24n, 16n, 8n, 0n].map((shift) => (value >> shift) & 255n).join(".");
-  const address = value
-    .toString(16)
-    .padStart(32, "0")
-    .replace(/(.{4})(?!$)/g, "$1:");
-  return new SocketAddress({ address, family: "ipv6" }).address;
+  const hex = value.toString(16).padStart(BITS[family] / 4, "0");
+  return ipaddr.fromByteArray([...Buffer.from(hex, "hex")]).toString();
 }
 
 /** Returns the CIDR block with this prefix length that contains the address `value`. */
@@ -39,31 +36,16 @@ export function cidrOf(family: Family, value: bigint, prefixLength: number): Cid
   return { family, first, last: first + size - 1n, prefixLength, address, text };
 }
 
-function ipv4Value(text: string): bigint {
-  return BigInt(text.split(".").reduce((sum, part) => sum * 256 + Number(part), 0));
-}
-
-function ipv6Value(text: string): bigint {
-  const [head = "", tail = ""] = text.split("::").map((half) =>
-    half
-      .split(":")
-      .filter((group) => group !== "")
-      .map((group) =>
-        group.includes(".")
-          ? ipv4Value(group).toString(16).padStart(8, "0")
-          : group.padStart(4, "0"),
-      )
-      .join(""),
-  );
-  return BigInt(`0x${head.padEnd(32 - tail.length, "0")}${tail}`);
-}
-
-/** One address, without a prefix length or a zone. */
+/**
+ * One address, without a prefix length or a zone. Node.js judges the syntax, because ipaddr.js also
+ * takes octal and short forms, and reads the obsolete "::1.2.3.4" as another address.
+ */
 export function parseAddress(text: unknown, family?: Family): Cidr | undefined {
-  if (typeof text !== "string" || text.includes("%")) return undefined;
+  if (typeof text !== "string" || /%|^::\d+\./.test(text)) return undefined;
   const found = isIP(text);
   if ((found !== 4 && found !== 6) || found !== (family ?? found)) return undefined;
-  return cidrOf(found, found === 4 ? ipv4Value(text) : ipv6Value(text), BITS[found]);
+  const hex = Buffer.from(ipaddr.parse(text).toByteArray()).toString("hex");
+  return cidrOf(found, BigInt(`0x${hex}`), BITS[found]);
 }
 
 /** Parses CIDR notation, and clears the host bits: "10.1.2.1/24" gives the block 10.1.2.0/24. */
@@ -87,8 +69,8 @@ export function overlaps(a: Cidr, b: Cidr): boolean {
 export function parseHostAddress(text: unknown, family: Family): string | undefined {
   const parsed = parseAddress(text, family);
   if (parsed === undefined || parsed.first === 0n) return undefined;
-  const isMulticast = family === 4 ? parsed.first >> 28n === 14n : parsed.first >> 120n === 255n;
-  return isMulticast || parsed.address === "255.255.255.255" ? undefined : parsed.address;
+  const range = ipaddr.parse(parsed.address).range();
+  return range === "multicast" || range === "broadcast" ? undefined : parsed.address;
 }
 
 /**
