@@ -2,7 +2,7 @@
 import { readSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";
 import { constants } from "node:os";
-import { userLines, UserTextDecoder } from "#base";
+import { endsLine, userLines, userText } from "#base/user-text";
 import type { Child, ChildEnd, CliIo } from "./io.ts";
 
 const STDIN = 0;
@@ -119,14 +119,14 @@ function onTyped(take: (text: string) => void): (() => void) | undefined {
 
 /** Reads one line of stdin byte by byte, so that the rest stays unread for the command. */
 function firstLine(): string {
-  const decoder = new UserTextDecoder("the password on stdin");
-  const one = Buffer.alloc(1);
-  let line = "";
-  for (let last = ""; !last.endsWith("\n") && readByte(one) === 1; line += last) {
-    if (line.length > PASSWORD_BYTES_MAX) throw tooLarge(PASSWORD_BYTES_MAX);
-    last = decoder.push(one);
+  const bytes = Buffer.alloc(PASSWORD_BYTES_MAX + 1);
+  let length = 0;
+  while (!endsLine(bytes.subarray(0, length))) {
+    if (length > PASSWORD_BYTES_MAX) throw tooLarge(PASSWORD_BYTES_MAX);
+    if (readByte(bytes.subarray(length, length + 1)) === 0) break;
+    length += 1;
   }
-  return (line + decoder.end()).replace(/\r?\n?$/, "");
+  return userText(bytes.subarray(0, length), "the password on stdin").replace(/\n$/, "");
 }
 
 function readByte(one: Buffer): number {

@@ -68,9 +68,9 @@ function tlsSourceOf(options: TlsOptions): () => Promise<SocketTls> {
 function tlsOf(options: TlsOptions): SocketTls {
   const { ca, cert, key, insecureSkipVerify, serverName } = options;
   return {
-    ...(ca !== undefined && { ca: pem(ca, "ca") }),
-    ...(cert !== undefined && { cert: pem(cert, "cert") }),
-    ...(key !== undefined && { key: pem(key, "key") }),
+    ...(ca !== undefined && { ca: pem(ca) }),
+    ...(cert !== undefined && { cert: pem(cert) }),
+    ...(key !== undefined && { key: pem(key) }),
     ...(insecureSkipVerify === true && { rejectUnauthorized: false }),
     ...(serverName !== undefined && { servername: serverName }),
   };
@@ -80,8 +80,8 @@ function tlsOf(options: TlsOptions): SocketTls {
  * Normalizes PEM given as text or a Buffer. Other values pass through unchanged, because JavaScript
  * callers may pass anything that Node.js accepts, such as an array.
  */
-function pem(given: string | Buffer, name: string): string | Buffer {
+function pem(given: string | Buffer): string | Buffer {
   if (given === "") return given;
   if (typeof given !== "string" && !Buffer.isBuffer(given)) return given;
-  return userPem(Buffer.from(given), `tls.${name}`);
+  return userPem(Buffer.from(given));
 }

@@ -58,4 +58,4 @@ export { TransferChecksum } from "./transfer-checksum.ts";
 export { codeOf, errorText, ignoring, toError, unlessCode } from "./error-text.ts";
 export { scaledTimeoutMs, storePassMsMax } from "./scaled-timeout.ts";
 export { LogBudget } from "./log-budget.ts";
-export { userLines, userPem, userText, UserTextDecoder } from "./user-text.ts";
+export { userPem } from "./user-pem.ts";

@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { userLines, userPem, userText } from "./user-text.ts";
+import { userLines, userText } from "./user-text.ts";
 
 function* savedAs(text: string): Generator<Buffer> {
   for (const lineEnd of ["\n", "\r\n", "\r"]) {
-    for (const mark of ["", "\ufeff"]) {
-      const saved = mark + text.replaceAll("\n", lineEnd);
-      yield Buffer.from(saved);
-      yield Buffer.from(saved, "utf16le");
-      yield Buffer.from(saved, "utf16le").swap16();
-    }
+    const saved = text.replaceAll("\n", lineEnd);
+    yield Buffer.from(saved);
+    yield Buffer.from(`\ufeff${saved}`);
+    yield Buffer.from(`\ufeff${saved}`, "utf16le");
+    yield Buffer.from(`\ufeff${saved}`, "utf16le").swap16();
   }
 }
 
@@ -35,17 +34,16 @@ test("userLines: yields a short first line without reading ahead", async () => {
 });
 
 test("userText: undecodable input throws an error that names the source and the cause", async () => {
-  assert.throws(() => userText(Buffer.from("zoë", "latin1"), "f"), /f is not valid UTF-8/);
-  assert.throws(() => userText(Buffer.from("fffe000061000000", "hex"), "f"), /f is in UTF-32/);
-  assert.throws(() => userText(Buffer.from("fffe61000a", "hex"), "f"), /f begins as UTF-16/);
+  const latin1 = Buffer.from("zoë", "latin1");
+  const unmarked = Buffer.from("a\n", "utf16le");
+  const utf32 = Buffer.from("fffe000061000000", "hex");
+  const cutOff = Buffer.from("fffe61000a", "hex");
+  const error = /f is not valid UTF-8, or UTF-16 with a byte order mark; save it as UTF-8/;
+  for (const bytes of [latin1, unmarked, utf32, cutOff])
+    assert.throws(() => userText(bytes, "f"), error);
+  assert.equal(userText(latin1, "f", { replacesInvalid: true }), "zo\ufffd");
+  assert.throws(() => userText(unmarked, "f", { replacesInvalid: true }), error);
+  for (const bytes of [latin1, cutOff])
+    await assert.rejects(Array.fromAsync(userLines([bytes], "f")), error);
   await assert.rejects(Array.fromAsync(userLines([Buffer.from("12345\n")], "f", 4)), /too long/);
-});
-
-test("userPem: normalizes PEM in any encoding, also concatenated, and leaves DER unchanged", () => {
-  const block = "-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----\n";
-  for (const bytes of savedAs(block)) {
-    assert.equal(userPem(Buffer.concat([bytes, bytes]), "f").toString(), block + block);
-  }
-  const der = Buffer.from("3082010d0aff00", "hex");
-  assert.equal(userPem(der, "f"), der);
 });

@@ -1,12 +1,17 @@
 /**
- * Decodes all text that users supply in files and streams. It accepts UTF-8 and UTF-16, with or
- * without a byte order mark, and any line endings. Any other encoding is an error. Do not use it
- * for values or HMAC secrets, which must be kept byte for byte.
+ * Decodes all text that users supply in files and streams: UTF-8, or UTF-16 with a byte order mark,
+ * with any line endings. Do not use it for values or HMAC secrets, which must be kept byte for byte.
+ * It has its own entry point, because the client library must load no package.
  */
+import { getBOMEncoding, legacyHookDecode } from "@exodus/bytes/encoding-lite.js";
 
 /** Text in an unsupported encoding. The message gives the source and remedy, never the content. */
-export class EncodingError extends Error {
+class EncodingError extends Error {
   override readonly name = "EncodingError";
+
+  constructor(source: string) {
+    super(`${source} is not valid UTF-8, or UTF-16 with a byte order mark; save it as UTF-8`);
+  }
 }
 
 export interface TextOptions {
@@ -17,70 +22,43 @@ export interface TextOptions {
   readonly replacesInvalid?: boolean;
 }
 
-const LINE_FEED = 0x0a;
-/** Bytes needed to detect the encoding: the length of the longest byte order mark (UTF-32). */
-const HEAD_BYTES = 4;
-
-/** Decodes a stream chunk by chunk, and leaves line ends as they are. Throws EncodingError. */
-export class UserTextDecoder {
-  readonly #source: string;
-  readonly #isStrict: boolean;
-  #head: Buffer = Buffer.alloc(0);
-  #decoder: InstanceType<typeof TextDecoder> | undefined;
-
-  /** `source` names the input in errors: a path, or "stdin". */
-  constructor(source: string, options: TextOptions = {}) {
-    this.#source = source;
-    this.#isStrict = options.replacesInvalid !== true;
-  }
-
-  /** Decodes the next chunk. An incomplete last character is kept for the next call. */
-  push(chunk: Uint8Array): string {
-    return this.#decode(chunk, true);
-  }
-
-  end(): string {
-    return this.#decode(Buffer.alloc(0), false);
-  }
-
-  #decode(chunk: Uint8Array, stream: boolean): string {
-    let bytes = chunk;
-    if (this.#decoder === undefined) {
-      this.#head = Buffer.concat([this.#head, chunk]);
-      // Wait for enough bytes to detect the encoding, unless a line is already complete: a user at
-      // a terminal may be waiting for a response to it.
-      if (stream && this.#head.length < HEAD_BYTES && !this.#head.includes(LINE_FEED)) return "";
-      this.#decoder = new TextDecoder(this.#encoding(), { fatal: this.#isStrict });
-      bytes = this.#head;
-    }
-    try {
-      return this.#decoder.decode(bytes, { stream });
-    } catch {
-      throw this.#error(
-        this.#decoder.encoding === "utf-8"
-          ? "is not valid UTF-8 (it may be Latin-1, Windows-1252 or binary)"
-          : "begins as UTF-16 but is cut off or mixed with another encoding",
-      );
-    }
-  }
-
-  /** Detects the encoding by the byte order mark, or the zero bytes of a first ASCII character. */
-  #encoding(): string {
-    const head = this.#head.toString("hex", 0, HEAD_BYTES);
-    if (/^(fffe0000|0000feff|000000..|..000000)/.test(head)) throw this.#error("is in UTF-32");
-    if (/^(feff|00..)/.test(head)) return "utf-16be";
-    return /^(fffe|..00)/.test(head) ? "utf-16le" : "utf-8";
-  }
-
-  #error(problem: string): EncodingError {
-    return new EncodingError(`${this.#source} ${problem}; save it as UTF-8`);
-  }
+/**
+ * A whole input, without its byte order mark and with "\n" as line end. `source` names it in errors.
+ * Throws EncodingError, also for NUL, which UTF-32 and UTF-16 without a mark turn into.
+ */
+export function userText(bytes: Uint8Array, source: string, options: TextOptions = {}): string {
+  const text = legacyHookDecode(bytes);
+  const isInvalid = options.replacesInvalid !== true && text.includes("\ufffd");
+  if (isInvalid || text.includes("\0")) throw new EncodingError(source);
+  return text.replaceAll(/\r\n?/g, "\n");
 }
 
-/** A whole input, without its byte order mark and with "\n" as line end. Throws EncodingError. */
-export function userText(bytes: Uint8Array, source: string, options?: TextOptions): string {
-  const decoder = new UserTextDecoder(source, options);
-  return (decoder.push(bytes) + decoder.end()).replaceAll(/\r\n?/g, "\n");
+/** Whether `bytes`, the beginning of an input, end with a whole line feed. */
+export function endsLine(bytes: Uint8Array): boolean {
+  return bytes.subarray(-2).includes(0x0a) && legacyHookDecode(bytes).endsWith("\n");
+}
+
+type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+async function* decoded(chunks: Chunks, source: string): AsyncGenerator<string> {
+  let decoder: InstanceType<typeof TextDecoder> | undefined;
+  let held = Buffer.alloc(0);
+  const decode = (stream: boolean): string => {
+    decoder ??= new TextDecoder(getBOMEncoding(held) ?? "utf-8", { fatal: true });
+    try {
+      return decoder.decode(held, { stream });
+    } catch {
+      throw new EncodingError(source);
+    } finally {
+      held = Buffer.alloc(0);
+    }
+  };
+  for await (const chunk of chunks) {
+    held = Buffer.concat([held, chunk]);
+    // One byte may be half of a mark. But a user at a terminal may await the response to a line.
+    if (decoder !== undefined || held.length > 1 || endsLine(held)) yield decode(true);
+  }
+  yield decode(false);
 }
 
 /**
@@ -88,15 +66,14 @@ export function userText(bytes: Uint8Array, source: string, options?: TextOption
  * EncodingError, and RangeError for a line longer than `lengthMax`.
  */
 export async function* userLines(
-  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  chunks: Chunks,
   source: string,
   lengthMax = Number.POSITIVE_INFINITY,
 ): AsyncGenerator<string> {
-  const decoder = new UserTextDecoder(source);
   let rest = "";
   let followsReturn = false;
-  function* take(text: string): Generator<string> {
-    if (text === "") return;
+  for await (const text of decoded(chunks, source)) {
+    if (text === "") continue;
     const lines = text.slice(followsReturn && text[0] === "\n" ? 1 : 0).split(/\r\n?|\n/);
     followsReturn = text.endsWith("\r");
     lines[0] = rest + lines[0];
@@ -104,18 +81,5 @@ export async function* userLines(
     rest = lines.pop() ?? "";
     for (const line of lines) yield `${line}\n`;
   }
-  for await (const chunk of chunks) yield* take(decoder.push(chunk));
-  yield* take(decoder.end());
   if (rest !== "") yield rest;
-}
-
-/**
- * Prepares a file of certificates, keys or revocation lists for OpenSSL. PEM is converted to plain
- * UTF-8, and anything else (DER) is returned unchanged. Throws EncodingError.
- */
-export function userPem(bytes: Buffer, source: string): Buffer {
-  const text = userText(bytes, source, { replacesInvalid: true });
-  // Remove the byte order marks that remain inside PEM files joined with `cat`. OpenSSL would skip
-  // a block that follows such a mark.
-  return text.includes("-----BEGIN ") ? Buffer.from(text.replaceAll("\ufeff", "")) : bytes;
 }

@@ -5,7 +5,8 @@
  */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { assert, printableLines, shellLine, userLines } from "#base";
+import { assert, printableLines, shellLine } from "#base";
+import { userLines } from "#base/user-text";
 import {
   CliExit,
   type CliOutput,

@@ -3,7 +3,7 @@
  * variables. Falls back to the profile in `~/.aws/config` and `~/.aws/credentials`.
  */
 import { userInfo } from "node:os";
-import { errorText, userPem } from "#base";
+import { userPem } from "#base";
 import { Failure } from "./failure.ts";
 import { readSettingsFile, readSharedFile, type Section, unreadable } from "./shared-files.ts";
 
@@ -206,12 +206,7 @@ export async function readCaBundle(path: string): Promise<Buffer> {
   const bytes = await readSettingsFile(path).catch((error: unknown) => {
     throw unreadable(`the CA bundle ${path}`, error);
   });
-  let pem: Buffer;
-  try {
-    pem = userPem(bytes, path);
-  } catch (error) {
-    throw new Failure(errorText(error));
-  }
+  const pem = userPem(bytes);
   if (pem.includes("-----BEGIN CERTIFICATE-----")) return pem;
   throw new Failure(`${path} holds no certificate; set AWS_CA_BUNDLE to a PEM file`);
 }

@@ -3,7 +3,8 @@
  * quotes the line, which may contain a secret.
  */
 import { constants, open } from "node:fs/promises";
-import { errorText, userText } from "#base";
+import { errorText } from "#base";
+import { userText } from "#base/user-text";
 import { holdingTimers } from "#host";
 import { sleep } from "#io";
 import { Failure } from "./failure.ts";

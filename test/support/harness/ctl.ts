@@ -1,5 +1,5 @@
 /** Runs `holdfast ctl` in this process, which avoids the startup time, and captures its output. */
-import { userLines } from "#base";
+import { userLines } from "#base/user-text";
 import { type CliIo, startChild } from "#cli";
 import { runCtl } from "#ctl";
 

@@ -1,6 +1,7 @@
 /** Opens the client that the connection flags describe. */
 import { readFileSync } from "node:fs";
-import { isTlsUrl, userPem, userText } from "#base";
+import { isTlsUrl, userPem } from "#base";
+import { userText } from "#base/user-text";
 import { type Client, type ClientOptions, connect, type TlsOptions } from "#client";
 import { badArgs, CliError, Exit } from "../exit.ts";
 import type { Flags } from "../flags.ts";
@@ -141,7 +142,7 @@ export function readTlsFiles(paths: TlsPaths): TlsOptions | undefined {
 }
 
 export function readPem(path: string): Buffer {
-  return userPem(readFile(path), path);
+  return userPem(readFile(path));
 }
 
 export function readTextFile(path: string): string {

@@ -3,7 +3,8 @@
  * encryption format of backups. Errors never include the input or the age library's message, since
  * either may contain a secret key.
  */
-import { codeOf } from "#base";
+import { codeOf, errorText } from "#base";
+import { userText } from "#base/user-text";
 import type { Disk } from "#io";
 import { BackupRefused } from "../errors.ts";
 
@@ -49,7 +50,7 @@ export async function readIdentities(disk: Disk, paths: readonly string[]): Prom
   const identities: string[] = [];
   for (const path of paths) {
     const count = identities.length;
-    for (const [at, line] of (await readText(disk, path)).split(/\r\n?|\n/).entries()) {
+    for (const [at, line] of (await readText(disk, path)).split("\n").entries()) {
       const text = line.replace(/(^|\s)#.*/, "").trim();
       // Skip the "Public key" line, which `age-keygen > FILE 2>&1` adds to the file.
       if (text === "" || text.startsWith("Public key: age1")) continue;
@@ -87,10 +88,11 @@ async function readText(disk: Disk, path: string): Promise<string> {
       `cannot read identity file ${path} (${codeOf(error)}); check its path and permissions`,
     );
   });
-  // Detect the encoding from the byte order mark, because PowerShell's `>` writes UTF-16.
-  const mark = bytes.toString("hex", 0, 2);
-  const encoding = mark === "fffe" ? "utf-16le" : mark === "feff" ? "utf-16be" : "utf-8";
-  return new TextDecoder(encoding).decode(bytes);
+  try {
+    return userText(bytes, `identity file ${path}`, { replacesInvalid: true });
+  } catch (error) {
+    throw new BackupRefused(errorText(error));
+  }
 }
 
 function accepts(parse: () => void): boolean {

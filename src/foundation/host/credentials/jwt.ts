@@ -119,11 +119,9 @@ async function readKeys({ method, privateKeyFile, publicKeyFile }: JwtOptions): 
     return { signing: secret, verifying: secret };
   }
   const signing = await readKey("priv-key", privateKeyFile, (bytes) =>
-    createPrivateKey(userPem(bytes, "it")),
+    createPrivateKey(userPem(bytes)),
   );
-  const given = await readKey("pub-key", publicKeyFile, (bytes) =>
-    createPublicKey(userPem(bytes, "it")),
-  );
+  const given = await readKey("pub-key", publicKeyFile, (bytes) => createPublicKey(userPem(bytes)));
   const verifying = signing === undefined ? given : createPublicKey(signing);
   if (verifying === undefined) throw keyError(`${method} needs priv-key, pub-key or both`);
   if (given?.equals(verifying) === false) {

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { SecureContextOptions } from "node:tls";
-import { userText } from "#base";
+import { userPem } from "#base";
 import { HostError } from "../system/host-error.ts";
 
 /** Where Linux distributions keep their CA bundle. The first one that exists is used. */
@@ -36,9 +36,7 @@ export function systemCertificates(env: NodeJS.ProcessEnv = process.env): string
 
 function addCertificates(found: Set<string>, path: string): void {
   const bytes = ifReadable(() => readFileSync(path), Buffer.alloc(0));
-  // The CA directories also hold binary files. Skip them, to avoid an encoding error.
-  const isPem = /B\0?E\0?G\0?I\0?N/.test(bytes.toString("latin1"));
-  const text = isPem ? userText(bytes, path, { replacesInvalid: true }) : "";
+  const text = userPem(bytes).toString("latin1");
   for (const [pem] of text.matchAll(CERTIFICATE)) found.add(pem);
 }
 

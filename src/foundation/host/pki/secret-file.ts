@@ -1,7 +1,8 @@
 /** Reads and writes the cluster secret file, and checks its permissions. */
 import { lstat, readFile, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import { shellLine, userText } from "#base";
+import { shellLine } from "#base";
+import { userText } from "#base/user-text";
 import { failureOf, HostError } from "../system/host-error.ts";
 import { FileDraft } from "../files/replace-file.ts";
 import { formatSecretFile, parseSecretFile, type SecretFile } from "./secret-format.ts";

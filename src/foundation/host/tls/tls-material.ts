@@ -373,7 +373,7 @@ async function load(
   stamp: string,
 ): Promise<Loaded> {
   const { certFile, keyFile, trustedCaFile, crlFile } = options;
-  const files = await ofEachFile(options, async (path) => userPem(await readFile(path), "it"));
+  const files = await ofEachFile(options, async (path) => userPem(await readFile(path)));
   const [cert, key, ca, crl] = files as [Buffer, Buffer, Buffer | undefined, Buffer | undefined];
   refuseEncryptedKey(key, `the private key ${keyFile}`);
   const identity: SecureContextOptions = { ...protocol, cert, key };

@@ -578,15 +578,13 @@ test("self-signed: a certificate that expires after 2049 has a date that Node ca
   );
 });
 
-test("tls: certificate, key and CA files load in UTF-16; UTF-32 or empty files get a specific error", async () => {
+test("tls: certificate, key and CA files load in UTF-16; an empty file gets a specific error", async () => {
   const saved = (name: string): string => {
     writeFileSync(pki.path(`${name}.utf16`), `\ufeff${pki.read(name).toString()}`, "utf16le");
     return pki.path(`${name}.utf16`);
   };
   const files = { certFile: saved("server.pem"), keyFile: saved("server.key") };
   await TlsMaterial.load({ ...files, trustedCaFile: saved("ca.pem") }, logger);
-  writeFileSync(files.keyFile, Buffer.from("fffe00002d000000", "hex"));
-  await assert.rejects(TlsMaterial.load(files, logger), /server.key.utf16 .* UTF-32/);
   writeFileSync(files.certFile, "");
   const empty = { ...serverFiles(), certFile: files.certFile };
   await assert.rejects(TlsMaterial.load(empty, logger), /the file is empty/);

@@ -2,7 +2,7 @@
  * Reads the password for `user add` and `user passwd`. An empty password is rejected, and a
  * password is never silently truncated.
  */
-import { userText } from "#base";
+import { userText } from "#base/user-text";
 import { badArgs, type CliError, type CliIo } from "#cli";
 
 /**

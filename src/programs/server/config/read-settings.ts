@@ -1,6 +1,6 @@
 /** Collects the server's options from its command line, environment and configuration file. */
 import { readFile } from "node:fs/promises";
-import { userText } from "#base";
+import { userText } from "#base/user-text";
 import { FlagError } from "#cli";
 import { failureOf, reportingHang } from "#host";
 import { print, STDERR } from "#host/print";

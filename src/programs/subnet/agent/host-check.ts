@@ -63,8 +63,7 @@ export class HostCheck {
     const { metadataFile } = this.#options;
     if (metadataFile === undefined) return;
     try {
-      const text = (await this.#files.read(metadataFile)) ?? "";
-      this.#containers = parseContainers(text.replace(/^\uFEFF/, ""));
+      this.#containers = parseContainers((await this.#files.read(metadataFile)) ?? "");
       this.#metadataFailures = 0;
       this.#metadataError = undefined;
     } catch (error) {

@@ -1,7 +1,8 @@
 /** The `holdfast subnet init` command, which writes the network configuration to the store. */
 import { readFile } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
-import { errorText, userText } from "#base";
+import { errorText } from "#base";
+import { userText } from "#base/user-text";
 import {
   CliError,
   type CliIo,
