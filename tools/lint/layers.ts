@@ -163,7 +163,7 @@ export const HOST_USERS: readonly string[] = ["s3", "clients", "programs"];
 
 /** npm packages that more than one module may import. */
 export const SHARED_PACKAGES: Readonly<Record<string, readonly string[]>> = {
-  yaml: ["console", "server"],
+  yaml: ["console", "key-view", "server"],
 };
 
 /** Entry points in `src/`, which do not count as dead code although no file imports them. */

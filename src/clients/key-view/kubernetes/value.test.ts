@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { stripVTControlCharacters } from "node:util";
 import * as fc from "fast-check";
 import { parse } from "yaml";
-import { plain } from "../paint.ts";
+import { colours, plain } from "../paint.ts";
 import { prettyValue } from "../pretty.ts";
 import { kubernetesKind } from "./value.ts";
 
@@ -61,7 +62,7 @@ metadata:
   managedFields:
   - fieldsV1:
       f:spec:
-        .: {}
+        ".": {}
     manager: kubectl
   name: web
 spec:
@@ -82,6 +83,12 @@ status:
   - lastProbeTime: null
     type: Ready`;
   assert.equal(shown(POD), expected);
+});
+
+test("Kubernetes: with colors → names, text and numbers differ, and the layout is the same", () => {
+  const marked = prettyValue(POD, (role, text) => `<${role} ${text}>`);
+  assert.match(marked, /^<name kind>: <text Pod>$[^]*^ {2}<name priority>: <number -5>$/m);
+  assert.equal(stripVTControlCharacters(prettyValue(POD, colours)), shown(POD));
 });
 
 test("Kubernetes: bytes are base64, renewal times have microseconds, slices are lists", () => {
@@ -116,9 +123,7 @@ test("Kubernetes: any text → YAML 1.1 and 1.2 read the same text back", async 
   const characters = Array.from("aeyxT01.-_:# \n\t\r'\"|>{[*é\u001b\u0085\u2028");
   const parts = [...characters, "null", "2001-01-01", ".inf"];
   const text = fc.string({ unit: fc.constantFrom(...parts), maxLength: 6 });
-  // kubectl does not quote ".", which the YAML 1.1 parser here takes for a number.
   const isExact = fc.property(text, text, (key, value) => {
-    fc.pre(key !== "." && value !== ".");
     const yaml = shown(stored("v1", "ConfigMap", [2, entry(key, value)]));
     for (const version of ["1.1", "1.2"] as const) {
       assert.deepEqual(parse(`${yaml}\n`, { version }).data, { [key]: value }, yaml);

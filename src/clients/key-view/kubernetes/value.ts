@@ -4,7 +4,7 @@ import type { Paint } from "../paint.ts";
 import { readFields } from "../protobuf.ts";
 import { bytesOf, decodeMessage, type TreeMap } from "./decode.ts";
 import { kindSchema, type MessageSchema } from "./schema.ts";
-import { yamlLines } from "./yaml.ts";
+import { yamlText } from "./yaml.ts";
 
 const MAGIC = "k8s\0";
 const ENCRYPTED = /^k8s:enc:(\w+):(v\d+):([ -9;-~]*):/;
@@ -39,7 +39,7 @@ export function prettyKubernetes(value: Buffer, paint: Paint): string | undefine
   if (!hasMagic(value)) return undefined;
   const envelope = envelopeOf(value);
   const tree = envelope && decodeObject(envelope);
-  if (tree !== undefined) return yamlLines(tree, paint).join("\n");
+  if (tree !== undefined) return yamlText(tree, paint);
   return `${paint("note", "Kubernetes object that is not valid protobuf")}\n${hexDump(value)}`;
 }
 
