@@ -101,7 +101,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   "auth-methods": { uses: ["client"], only: ["wire"] },
   cli: { uses: ["client"], only: ["base", "host"], ...PROCESS },
   "health-report": { uses: ["client"], only: ["base", "schema", "health"] },
-  "key-view": { uses: ["client"], only: ["base"] },
+  "key-view": { uses: ["client"], only: ["base"], usesNode: true },
   "subnet-store": { uses: ["client"], only: ["base", "errors"], usesNode: true },
   undo: { uses: ["client", "key-view"], only: ["base", "errors"], usesNode: true },
 

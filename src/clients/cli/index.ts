@@ -39,3 +39,4 @@ export { ProgressReporter, type ProgressIo } from "./progress.ts";
 export { resolveCommand, runCommand, runProgram, UnknownCommandError } from "./run.ts";
 export { columnBlock, columns, table } from "./table.ts";
 export { type Verb, VERBS } from "./verbs.ts";
+export { styled, type TextStyle } from "./styled.ts";

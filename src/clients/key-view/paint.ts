@@ -1,10 +1,10 @@
 /** Colors for terminal output. */
-import { styled, type TextStyle } from "#base";
+import { type InspectColor, styleText } from "node:util";
 
 export type TokenKind = "key" | "name" | "text" | "number" | "note";
 export type Paint = (role: TokenKind, text: string) => string;
 
-const STYLES: Readonly<Record<TokenKind, TextStyle>> = {
+const STYLES: Readonly<Record<TokenKind, InspectColor>> = {
   key: "bold",
   name: "cyan",
   text: "green",
@@ -13,4 +13,5 @@ const STYLES: Readonly<Record<TokenKind, TextStyle>> = {
 };
 
 export const plain: Paint = (_, text) => text;
-export const colours: Paint = (role, text) => styled(text, STYLES[role]);
+export const colours: Paint = (role, text) =>
+  styleText(STYLES[role], text, { validateStream: false });

@@ -8,7 +8,7 @@ test("get -w pretty: indents JSON and keeps large numbers exact (CT-01)", () => 
     prettyValue(Buffer.from('{"a":[1,{}],"n":12345678901234567890,"s":"x: {y}"}'), plain),
     '{\n  "a": [\n    1,\n    {}\n  ],\n  "n": 12345678901234567890,\n  "s": "x: {y}"\n}',
   );
-  assert.match(prettyValue(Buffer.from('{"a":1}'), colours), /\u001b\[36m"a"\u001b\[0m: /);
+  assert.match(prettyValue(Buffer.from('{"a":1}'), colours), /\u001b\[36m"a"\u001b\[39m: /);
 });
 
 test("get -w pretty: decodes protobuf fields, strings and nested messages (CT-01)", () => {

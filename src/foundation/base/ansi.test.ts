@@ -1,11 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { allowsColors, eraseLines, styled } from "./ansi.ts";
-
-test("styled: combines styles in one sequence, and adds nothing without a style", () => {
-  assert.equal(styled("a", "bold", "red"), "\x1b[1;31ma\x1b[0m");
-  assert.equal(styled("a"), "a");
-});
+import { allowsColors, eraseLines } from "./ansi.ts";
 
 test("eraseLines: 0 → nothing, since terminals take a count of 0 as 1", () => {
   assert.equal(eraseLines(0), "");

@@ -5,8 +5,6 @@ export {
   CLEAR_SCREEN,
   CLEAR_TO_LINE_END,
   eraseLines,
-  styled,
-  type TextStyle,
 } from "./ansi.ts";
 export { ByteReader } from "./byte-reader.ts";
 export { ATTACHED_BYTES_MIN, Attachments } from "./attachments.ts";

@@ -59,7 +59,7 @@ test("Screen: no line is wider than the terminal", () => {
 test("Screen: on a terminal the table is redrawn in place, in colours unless NO_COLOR is set", () => {
   const coloured = recorder(true);
   new Screen(coloured, { TERM: "xterm" }).show([row("m1", 1n, 1n)], "footer");
-  assert.match(coloured.written.join(""), /\x1b\[1;32m {2}m1 {6}127\.0\.0\.1:2379 .*leader/);
+  assert.match(coloured.written.join(""), /\x1b\[1m\x1b\[32m {2}m1 {6}127\.0\.0\.1:2379 .*leader/);
   const plain = recorder(true);
   const screen = new Screen(plain, { TERM: "xterm", NO_COLOR: "1" });
   screen.show([row("m1", 1n, 1n)], "footer");

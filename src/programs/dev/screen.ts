@@ -1,8 +1,8 @@
 /**
  * The output of `holdfast dev`: a live table on a terminal, and otherwise a line for each event.
  */
-import { allowsColors, eraseLines, styled, type TextStyle } from "#base";
-import { columns } from "#cli";
+import { allowsColors, eraseLines } from "#base";
+import { columns, styled, type TextStyle } from "#cli";
 import type { StatusResponse } from "#client";
 import type { ChildState } from "./child-member.ts";
 

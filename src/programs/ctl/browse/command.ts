@@ -1,8 +1,8 @@
 /** `browse`: the terminal I/O of the key browser. */
-import { CLEAR_SCREEN, styled } from "#base";
+import { CLEAR_SCREEN } from "#base";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { badArgs, CliError, type CliIo } from "#cli";
+import { badArgs, CliError, type CliIo, styled } from "#cli";
 import { SEPARATOR_FLAG } from "../commands/tree.ts";
 import { keyReaderOf, plain, prettyValue } from "#key-view";
 import { Browser, type BrowseScreen } from "./browser.ts";

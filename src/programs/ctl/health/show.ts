@@ -1,7 +1,7 @@
 /** Formats a health assessment as text or JSON, and the changes between two assessments. */
 import { incidentLines, incidentsOf, type MemberRow } from "#assessment";
-import { bytesText, PRIORITY_DEFAULT, secondsText, styled, type TextStyle } from "#base";
-import { columnBlock, columns } from "#cli";
+import { bytesText, PRIORITY_DEFAULT, secondsText } from "#base";
+import { columnBlock, columns, styled, type TextStyle } from "#cli";
 import { type Assessment, tlsHintOf } from "#verdict";
 import { zoneTable } from "../zone-table.ts";
 
