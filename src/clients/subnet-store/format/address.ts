@@ -37,7 +37,7 @@ export function cidrOf(family: Family, value: bigint, prefixLength: number): Cid
 }
 
 /**
- * One address, without a prefix length or a zone. Node.js judges the syntax, because ipaddr.js also
+ * One address, without a prefix length or a zone. Node.js checks the syntax, because ipaddr.js also
  * takes octal and short forms, and reads the obsolete "::1.2.3.4" as another address.
  */
 export function parseAddress(text: unknown, family?: Family): Cidr | undefined {
