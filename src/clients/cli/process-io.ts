@@ -2,7 +2,7 @@
 import { readSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";
 import { constants } from "node:os";
-import { endsLine, userLines, userText } from "#base/user-text";
+import { endsLine, markOf, userLines, userText } from "#base/user-text";
 import type { Child, ChildEnd, CliIo } from "./io.ts";
 
 const STDIN = 0;
@@ -25,7 +25,7 @@ export function processIo(): CliIo {
       return process.stdout.rows ?? 24;
     },
     readStdin,
-    stdinLines: () => userLines(process.stdin, "stdin", LINE_BYTES_MAX),
+    stdinLines: () => userLines(restOfStdin(), "stdin", LINE_BYTES_MAX),
     readPassword,
     onTyped,
     onInterrupt,
@@ -117,15 +117,24 @@ function onTyped(take: (text: string) => void): (() => void) | undefined {
   };
 }
 
+/** The byte order mark that `firstLine` has taken from stdin. */
+let stdinMark: Buffer = Buffer.alloc(0);
+
+async function* restOfStdin(): AsyncGenerator<Buffer> {
+  yield stdinMark;
+  yield* process.stdin;
+}
+
 /** Reads one line of stdin byte by byte, so that the rest stays unread for the command. */
 function firstLine(): string {
   const bytes = Buffer.alloc(PASSWORD_BYTES_MAX + 1);
-  let length = 0;
+  let length = stdinMark.copy(bytes);
   while (!endsLine(bytes.subarray(0, length))) {
     if (length > PASSWORD_BYTES_MAX) throw tooLarge(PASSWORD_BYTES_MAX);
     if (readByte(bytes.subarray(length, length + 1)) === 0) break;
     length += 1;
   }
+  stdinMark = markOf(bytes);
   return userText(bytes.subarray(0, length), "the password on stdin").replace(/\n$/, "");
 }
 

@@ -43,7 +43,7 @@ test("userText: undecodable input throws an error that names the source and the 
     assert.throws(() => userText(bytes, "f"), error);
   assert.equal(userText(latin1, "f", { replacesInvalid: true }), "zo\ufffd");
   assert.throws(() => userText(unmarked, "f", { replacesInvalid: true }), error);
-  for (const bytes of [latin1, cutOff])
+  for (const bytes of [latin1, unmarked, utf32, cutOff])
     await assert.rejects(Array.fromAsync(userLines([bytes], "f")), error);
   await assert.rejects(Array.fromAsync(userLines([Buffer.from("12345\n")], "f", 4)), /too long/);
 });

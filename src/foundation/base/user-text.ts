@@ -1,7 +1,7 @@
 /**
  * Decodes all text that users supply in files and streams: UTF-8, or UTF-16 with a byte order mark,
- * with any line endings. Do not use it for values or HMAC secrets, which must be kept byte for byte.
- * It has its own entry point, because the client library must load no package.
+ * with any line endings. Do not use it for values or HMAC secrets, which must be kept byte for
+ * byte. It has its own entry point, because the client library must load no package.
  */
 import { getBOMEncoding, legacyHookDecode } from "@exodus/bytes/encoding-lite.js";
 
@@ -22,20 +22,25 @@ export interface TextOptions {
   readonly replacesInvalid?: boolean;
 }
 
-/**
- * A whole input, without its byte order mark and with "\n" as line end. `source` names it in errors.
- * Throws EncodingError, also for NUL, which UTF-32 and UTF-16 without a mark turn into.
- */
+/** How text begins that is really UTF-32, or UTF-16 without a mark. */
+const MISREAD = /^.?\0/s;
+
+/** A whole input, without its byte order mark and with "\n" as line end. Throws EncodingError. */
 export function userText(bytes: Uint8Array, source: string, options: TextOptions = {}): string {
   const text = legacyHookDecode(bytes);
   const isInvalid = options.replacesInvalid !== true && text.includes("\ufffd");
-  if (isInvalid || text.includes("\0")) throw new EncodingError(source);
+  if (isInvalid || MISREAD.test(text)) throw new EncodingError(source);
   return text.replaceAll(/\r\n?/g, "\n");
 }
 
 /** Whether `bytes`, the beginning of an input, end with a whole line feed. */
 export function endsLine(bytes: Uint8Array): boolean {
   return bytes.subarray(-2).includes(0x0a) && legacyHookDecode(bytes).endsWith("\n");
+}
+
+/** The mark of UTF-16 with which `bytes` begin, if any. The rest of their stream needs it too. */
+export function markOf(bytes: Buffer): Buffer {
+  return bytes.subarray(0, getBOMEncoding(bytes)?.startsWith("utf-16") === true ? 2 : 0);
 }
 
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
@@ -78,6 +83,7 @@ export async function* userLines(
     followsReturn = text.endsWith("\r");
     lines[0] = rest + lines[0];
     if (lines[0].length > lengthMax) throw new RangeError("input line too long");
+    if (lines.some((line) => MISREAD.test(line))) throw new EncodingError(source);
     rest = lines.pop() ?? "";
     for (const line of lines) yield `${line}\n`;
   }
