@@ -16,7 +16,7 @@ import { availableParallelism, constants, setPriority } from "node:os";
 import { join, resolve } from "node:path";
 import { HOLDFAST_VERSION } from "../../../src/programs/server/config/versions.ts";
 import { flagsOf, misused, positive } from "../../support/harness/arguments.ts";
-import { commitUnderTest, DIRTY, RECORDS } from "../../support/harness/commit.ts";
+import { commitUnderTest, DIRTY } from "../../support/harness/commit.ts";
 import { ROOT } from "../../support/harness/process.ts";
 import {
   reasonNotToResume,
@@ -84,7 +84,8 @@ const TESTS = {
   resumeFlag: "--passed",
 };
 const SIMULATION = { summary: /^\d+ runs|FAILED/, failure: /FAILED|^(seed|again:|trace:) / };
-const records = `${RECORDS}/${HOLDFAST_VERSION}`;
+/** The rows that have passed for this release. Every run adds to them, whatever its --out. */
+const records = `.cache/qualify/records/${HOLDFAST_VERSION}`;
 const LIFECYCLE = {
   command: `test/process/lifecycle/main.ts --coverage ${records}/lifecycle.txt`,
   summary: /^Failed seeds|: \d+ of \d+ covered$/,
