@@ -1,15 +1,18 @@
 /**
- * Generates wire/cold-schemas.ts from the descriptors of proto/: the schemas of the messages that
- * `encodeMessage` and `decodeMessage` handle. `npm run proto` runs it.
+ * Generates two files of wire/ from the descriptors of proto/. cold-schemas.ts has the messages
+ * that `encodeMessage` and `decodeMessage` handle. For the JSON gateway, method-schemas.ts adds the
+ * other messages, and the methods. `npm run proto` runs it.
  */
 import { writeFileSync } from "node:fs";
-import { createRegistry, type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
+import {
+  createRegistry,
+  type DescField,
+  type DescMessage,
+  type DescService,
+  ScalarType,
+} from "@bufbuild/protobuf";
+import { snakeCase } from "../../src/protocol/wire/schema.ts";
 import { PROTO_FILES } from "./proto-files.ts";
-
-export const COLD_SCHEMAS_FILE = new URL(
-  "../../src/protocol/wire/cold-schemas.ts",
-  import.meta.url,
-);
 
 /** These services have hand-written codecs. All messages of the other services get a schema. */
 const HOT_SERVICES = ["etcdserverpb.KV", "etcdserverpb.Lease", "etcdserverpb.Watch"];
@@ -24,40 +27,100 @@ const OTHER_MESSAGES = [
 ];
 const ENUMS = ["grpc.health.v1.HealthCheckResponse.ServingStatus"];
 
+const SERVICES = PROTO_FILES.flatMap(({ services }) => services);
+
+/** As in etcd, the gateway serves all but gRPC's own health service. */
+export const GATEWAY_SERVICES = SERVICES.filter(
+  ({ typeName }) => typeName !== "grpc.health.v1.Health",
+);
+
 const REGISTRY = createRegistry(...PROTO_FILES);
 
 function missing(typeName: string): never {
   throw new Error(`proto/ does not define ${typeName}`);
 }
 
-/** Each message comes after the messages that it contains. */
-function coldMessages(): DescMessage[] {
-  const withNested = (message: DescMessage): DescMessage[] => [
-    ...message.fields.flatMap((field) => field.message ?? []).flatMap(withNested),
-    message,
-  ];
-  const ofServices = PROTO_FILES.flatMap(({ services }) => services)
-    .filter(({ typeName }) => !HOT_SERVICES.includes(typeName))
-    .flatMap(({ methods }) => methods.flatMap(({ input, output }) => [input, output]));
-  const others = OTHER_MESSAGES.map((name) => REGISTRY.getMessage(name) ?? missing(name));
-  return [...new Set([...ofServices, ...others].flatMap(withNested))];
+function messagesOf(services: readonly DescService[]): DescMessage[] {
+  return services.flatMap(({ methods }) => methods.flatMap(({ input, output }) => [input, output]));
 }
 
-/** If the codec does not support a kind, the generated file does not compile. */
-function kindSource(field: DescField): string {
-  if (field.message !== undefined) return `${field.message.name}Schema`;
-  return field.enum === undefined ? `"${ScalarType[field.scalar].toLowerCase()}"` : '"enum"';
+/** `roots` and all that they contain. Each follows those that it contains, except in a cycle. */
+function withNested(roots: readonly DescMessage[], seen = new Set<DescMessage>()): DescMessage[] {
+  return roots.flatMap((message) => {
+    if (seen.has(message)) return [];
+    seen.add(message);
+    return [
+      ...withNested(
+        message.fields.flatMap((field) => field.message ?? []),
+        seen,
+      ),
+      message,
+    ];
+  });
+}
+
+const COLD = withNested([
+  ...messagesOf(SERVICES.filter(({ typeName }) => !HOT_SERVICES.includes(typeName))),
+  ...OTHER_MESSAGES.map((name) => REGISTRY.getMessage(name) ?? missing(name)),
+]);
+const HOT = withNested(messagesOf(GATEWAY_SERVICES), new Set(COLD));
+
+/** How method-schemas.ts names a message's schema. */
+function reference(message: DescMessage): string {
+  return `${COLD.includes(message) ? "cold." : ""}${message.name}Schema`;
+}
+
+/** If the codec does not support a kind or a label, the generated file does not compile. */
+function kindSource({ message, parent, ...field }: DescField): string {
+  if (message === undefined) {
+    return field.scalar === undefined ? '"enum"' : `"${ScalarType[field.scalar].toLowerCase()}"`;
+  }
+  if (COLD.includes(parent)) return `${message.name}Schema`;
+  return `${HOT.indexOf(message) < HOT.indexOf(parent) ? "" : "() => "}${reference(message)}`;
 }
 
 function fieldSource(field: DescField): string {
-  if (field.oneof !== undefined) throw new Error(`${field.name}: a oneof is not supported`);
-  const many = ["list", "map"].includes(field.fieldKind) ? `, "${field.fieldKind}"` : "";
-  return `\n${field.localName}: [${field.number}, ${kindSource(field)}${many}],`;
+  const label = field.oneof === undefined ? field.fieldKind : "oneof";
+  const labelSource = ["list", "map", "oneof"].includes(label) ? `, "${label}"` : "";
+  return `\n${field.localName}: [${field.number}, ${kindSource(field)}${labelSource}],`;
 }
 
-function messageSource({ name, typeName, fields }: DescMessage): string {
-  const rows = fields.toSorted((a, b) => a.number - b.number).map(fieldSource);
-  return `export const ${name}Schema = message("${typeName}", {${rows.join("")}});`;
+function spellingSource(fields: readonly DescField[]): string {
+  const names = fields
+    .filter(({ localName, name }) => snakeCase(localName) !== name)
+    .map(({ localName, name }) => `${localName}: "${name}"`);
+  const enums = fields.flatMap((field) => {
+    const values = field.enum?.values.map(({ name, number }) => `${name}: ${number}`);
+    return values === undefined ? [] : `${field.localName}: { ${values.join()} }`;
+  });
+  return Object.entries({ names, enums })
+    .flatMap(([key, rows]) => (rows.length === 0 ? [] : `${key}: { ${rows.join()} }`))
+    .join();
+}
+
+function messageSource(message: DescMessage): string {
+  const { name, typeName, fields, oneofs } = message;
+  if (oneofs.length > 1) throw new Error(`${name}: only one oneof is supported`);
+  const rows = fields
+    .toSorted((a, b) => a.number - b.number)
+    .map(fieldSource)
+    .join("");
+  const spelling = spellingSource(fields);
+  return COLD.includes(message)
+    ? `export const ${name}Schema = message("${typeName}", {${rows}}, ${spelling && `{ ${spelling} }`});`
+    : `const ${name}Schema: Description = {\ntypeName: "${typeName}", fields: {${rows}}, ${spelling}};`;
+}
+
+function methodsSource(): string {
+  const rows = GATEWAY_SERVICES.flatMap(({ typeName, methods }) =>
+    methods.map(
+      ({ name, input, output }) =>
+        `"/${typeName}/${name}": [${reference(input)}, ${reference(output)}],`,
+    ),
+  );
+  return `/** The request and the response of each method that the gateway serves, by gRPC path. */
+export const METHOD_SCHEMAS: Readonly<Record<string, readonly [Description, Description]>> = {
+${rows.join("\n")}};`;
 }
 
 function enumSource(typeName: string): string {
@@ -67,13 +130,27 @@ function enumSource(typeName: string): string {
 export type ${name} = (typeof ${name})[keyof typeof ${name}];`;
 }
 
-/** The text of the file, before formatting. */
-export function coldSchemasSource(): string {
-  return `// Generated from proto/ by tools/generate/cold-schemas.ts (\`npm run proto\`). Do not edit.
-import { message } from "./schema.ts";
+const HEAD =
+  "// Generated from proto/ by tools/generate/cold-schemas.ts (`npm run proto`). Do not edit.";
 
-${[...ENUMS.map(enumSource), ...coldMessages().map(messageSource)].join("\n\n")}
-`;
+/** The text of each file, before formatting. */
+export function schemaFiles(): Map<URL, string> {
+  const file = (name: string, parts: readonly string[]): [URL, string] => [
+    new URL(`../../src/protocol/wire/${name}`, import.meta.url),
+    `${HEAD}\n${parts.join("\n\n")}\n`,
+  ];
+  return new Map([
+    file("cold-schemas.ts", [
+      'import { message } from "./schema.ts";',
+      ...ENUMS.map(enumSource),
+      ...COLD.map(messageSource),
+    ]),
+    file("method-schemas.ts", [
+      'import * as cold from "./cold-schemas.ts";\nimport type { Description } from "./schema.ts";',
+      ...HOT.map(messageSource),
+      methodsSource(),
+    ]),
+  ]);
 }
 
-if (import.meta.main) writeFileSync(COLD_SCHEMAS_FILE, coldSchemasSource());
+if (import.meta.main) for (const [file, text] of schemaFiles()) writeFileSync(file, text);

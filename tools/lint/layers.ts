@@ -90,7 +90,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
 
   audit: { never: API },
   rpc: { uses: ["audit"], never: API },
-  gateway: { uses: ["rpc"], only: ["base", "errors", "io", "scheduler", "grpc"] },
+  gateway: { uses: ["rpc"], only: ["base", "errors", "io", "scheduler", "grpc", "wire"] },
   load: { uses: ["rpc"], only: ["base", "errors", "io", "runbook", "grpc"] },
   profiling: { only: ["base", "io"], ...PROCESS },
   tracing: { only: ["base", "errors", "io", "thread", "grpc"], ...PROCESS },

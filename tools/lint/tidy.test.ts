@@ -91,7 +91,7 @@ test("tidy: an import of a lower module that the table excludes → refused", ()
   });
   assert.deepEqual(found, [
     "src/api/rpc/kv.ts:1 rpc/ must never import wal/",
-    "src/api/gateway/a.ts:1 gateway/ may import only base, errors, io, scheduler, grpc",
+    "src/api/gateway/a.ts:1 gateway/ may import only base, errors, io, scheduler, grpc, wire",
     "src/cluster/member/a.ts:1 use host/ through io/",
     "src/api/rpc/b.ts:1 imports test/support/fakes/index.ts from outside src/",
   ]);

@@ -1,10 +1,9 @@
 /**
  * Looks up protobuf message types for conversion to and from JSON. Each type is built from the
- * generated `SCHEMA_TABLE` on first use.
+ * generated schemas on first use.
  */
 import { assert } from "#base";
-import { SCHEMA_TABLE } from "./schema-table.ts";
-import type { FieldRow } from "./schema-types.ts";
+import { type Description, METHOD_SCHEMAS, snakeCase } from "#wire";
 
 type Scalar = "bool" | "uint32" | "int64" | "uint64" | "string" | "bytes";
 
@@ -31,14 +30,14 @@ export interface MessageType {
 
 const linked = new Map<string, MessageType>();
 
-function messageType(typeName: string): MessageType {
+function messageType(description: Description): MessageType {
+  const { typeName, fields } = description;
   const known = linked.get(typeName);
   if (known !== undefined) return known;
-  const rows = SCHEMA_TABLE.messages[typeName];
-  assert(rows !== undefined, `${typeName} is not in the gateway's schema table`);
   const type: MessageType = { name: typeName, byTag: new Map(), byName: new Map() };
   linked.set(typeName, type);
-  for (const field of rows.map(fieldOf)) {
+  for (const row of Object.entries(fields)) {
+    const field = fieldOf(description, ...row);
     const camelCase = field.name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
     type.byTag.set(field.tag, field);
     type.byName.set(field.name, field).set(camelCase, field);
@@ -46,21 +45,23 @@ function messageType(typeName: string): MessageType {
   return type;
 }
 
-function fieldOf([number, name, type, label]: FieldRow): JsonField {
-  const values = SCHEMA_TABLE.enums[type];
-  const message = type in SCHEMA_TABLE.messages ? messageType(type) : undefined;
-  const isDelimited = message !== undefined || type === "string" || type === "bytes";
-  let kind = type as JsonField["kind"];
-  if (values !== undefined) kind = "enum";
-  if (message !== undefined) kind = "message";
+function fieldOf(
+  { names, enums }: Description,
+  key: string,
+  [number, type, label]: Description["fields"][string],
+): JsonField {
+  assert(label !== "map", "the gateway does not support maps");
+  const kind = typeof type === "function" ? type() : type;
+  const message = typeof kind === "object" ? messageType(kind) : undefined;
+  const isDelimited = message !== undefined || kind === "string" || kind === "bytes";
   return {
-    name,
+    name: names?.[key] ?? snakeCase(key),
     tag: (number << 3) | (isDelimited ? 2 : 0),
-    kind,
-    isRepeated: label === "repeated",
+    kind: typeof kind === "object" ? "message" : kind,
+    isRepeated: label === "list",
     isOneof: label === "oneof",
     message,
-    values: Object.entries(values ?? {}),
+    values: Object.entries(enums?.[key] ?? {}),
   };
 }
 
@@ -70,7 +71,7 @@ export interface MethodTypes {
 }
 
 export function methodTypes(grpcPath: string): MethodTypes {
-  const names = SCHEMA_TABLE.methods[grpcPath];
-  assert(names !== undefined, `${grpcPath} is not in the gateway's schema table`);
-  return { request: messageType(names[0]), response: messageType(names[1]) };
+  const schemas = METHOD_SCHEMAS[grpcPath];
+  assert(schemas !== undefined, `${grpcPath} has no schemas`);
+  return { request: messageType(schemas[0]), response: messageType(schemas[1]) };
 }

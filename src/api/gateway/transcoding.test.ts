@@ -14,16 +14,15 @@ import {
 } from "@bufbuild/protobuf";
 import { randomRuns } from "../../../test/support/harness/long-suite.ts";
 import { RpcFixture } from "../../../test/support/fixtures/rpc.ts";
-import { SERVICES, schemaTable } from "../../../tools/generate/gateway-schema.ts";
+import { GATEWAY_SERVICES } from "../../../tools/generate/cold-schemas.ts";
 import { Prng } from "#base";
 import { InvalidJson, JsonReader } from "./json-reader.ts";
 import { jsonToProto } from "./json-to-proto.ts";
 import { ProtoToJson } from "./proto-to-json.ts";
 import { methodTypes } from "./schema.ts";
-import { SCHEMA_TABLE } from "./schema-table.ts";
 
 const ROUNDS = randomRuns(40, 2_000);
-const METHODS = SERVICES.flatMap((service) =>
+const METHODS = GATEWAY_SERVICES.flatMap((service) =>
   service.methods.map((method) => ({ method, path: `/${service.typeName}/${method.name}` })),
 );
 
@@ -66,8 +65,7 @@ function encode(path: string, text: string | Buffer): Buffer {
   return jsonToProto(methodTypes(path).request, new JsonReader(Buffer.from(text)).next() ?? {});
 }
 
-test("gateway schema: the table is what proto/ generates, and every method has a path (GW-08)", () => {
-  assert.deepEqual(SCHEMA_TABLE, schemaTable(), "run `npm run proto`");
+test("gateway schema: every method has a path (GW-08)", () => {
   const { methods } = new RpcFixture().services;
   const unrouted = METHODS.filter(({ path }) => !methods.get(path)?.policy.gateway.length);
   assert.deepEqual(

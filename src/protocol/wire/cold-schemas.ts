@@ -31,11 +31,15 @@ export const AuthDisableResponseSchema = message("etcdserverpb.AuthDisableRespon
 
 export const AuthStatusRequestSchema = message("etcdserverpb.AuthStatusRequest", {});
 
-export const AuthStatusResponseSchema = message("etcdserverpb.AuthStatusResponse", {
-  header: [1, ResponseHeaderSchema],
-  enabled: [2, "bool"],
-  authRevision: [3, "uint64"],
-});
+export const AuthStatusResponseSchema = message(
+  "etcdserverpb.AuthStatusResponse",
+  {
+    header: [1, ResponseHeaderSchema],
+    enabled: [2, "bool"],
+    authRevision: [3, "uint64"],
+  },
+  { names: { authRevision: "authRevision" } },
+);
 
 export const AuthenticateRequestSchema = message("etcdserverpb.AuthenticateRequest", {
   name: [1, "string"],
@@ -51,12 +55,16 @@ export const UserAddOptionsSchema = message("authpb.UserAddOptions", {
   noPassword: [1, "bool"],
 });
 
-export const AuthUserAddRequestSchema = message("etcdserverpb.AuthUserAddRequest", {
-  name: [1, "string"],
-  password: [2, "string"],
-  options: [3, UserAddOptionsSchema],
-  hashedPassword: [4, "string"],
-});
+export const AuthUserAddRequestSchema = message(
+  "etcdserverpb.AuthUserAddRequest",
+  {
+    name: [1, "string"],
+    password: [2, "string"],
+    options: [3, UserAddOptionsSchema],
+    hashedPassword: [4, "string"],
+  },
+  { names: { hashedPassword: "hashedPassword" } },
+);
 
 export const AuthUserAddResponseSchema = message("etcdserverpb.AuthUserAddResponse", {
   header: [1, ResponseHeaderSchema],
@@ -93,6 +101,7 @@ export const AuthUserChangePasswordRequestSchema = message(
     password: [2, "string"],
     hashedPassword: [3, "string"],
   },
+  { names: { hashedPassword: "hashedPassword" } },
 );
 
 export const AuthUserChangePasswordResponseSchema = message(
@@ -132,11 +141,15 @@ export const AuthRoleGetRequestSchema = message("etcdserverpb.AuthRoleGetRequest
   role: [1, "string"],
 });
 
-export const PermissionSchema = message("authpb.Permission", {
-  permType: [1, "enum"],
-  key: [2, "bytes"],
-  rangeEnd: [3, "bytes"],
-});
+export const PermissionSchema = message(
+  "authpb.Permission",
+  {
+    permType: [1, "enum"],
+    key: [2, "bytes"],
+    rangeEnd: [3, "bytes"],
+  },
+  { names: { permType: "permType" }, enums: { permType: { READ: 0, WRITE: 1, READWRITE: 2 } } },
+);
 
 export const AuthRoleGetResponseSchema = message("etcdserverpb.AuthRoleGetResponse", {
   header: [1, ResponseHeaderSchema],
@@ -189,18 +202,26 @@ export const AuthRoleRevokePermissionResponseSchema = message(
   },
 );
 
-export const MemberAddRequestSchema = message("etcdserverpb.MemberAddRequest", {
-  peerURLs: [1, "string", "list"],
-  isLearner: [2, "bool"],
-});
+export const MemberAddRequestSchema = message(
+  "etcdserverpb.MemberAddRequest",
+  {
+    peerURLs: [1, "string", "list"],
+    isLearner: [2, "bool"],
+  },
+  { names: { peerURLs: "peerURLs", isLearner: "isLearner" } },
+);
 
-export const MemberSchema = message("etcdserverpb.Member", {
-  ID: [1, "uint64"],
-  name: [2, "string"],
-  peerURLs: [3, "string", "list"],
-  clientURLs: [4, "string", "list"],
-  isLearner: [5, "bool"],
-});
+export const MemberSchema = message(
+  "etcdserverpb.Member",
+  {
+    ID: [1, "uint64"],
+    name: [2, "string"],
+    peerURLs: [3, "string", "list"],
+    clientURLs: [4, "string", "list"],
+    isLearner: [5, "bool"],
+  },
+  { names: { ID: "ID", peerURLs: "peerURLs", clientURLs: "clientURLs", isLearner: "isLearner" } },
+);
 
 export const MemberAddResponseSchema = message("etcdserverpb.MemberAddResponse", {
   header: [1, ResponseHeaderSchema],
@@ -208,19 +229,27 @@ export const MemberAddResponseSchema = message("etcdserverpb.MemberAddResponse",
   members: [3, MemberSchema, "list"],
 });
 
-export const MemberRemoveRequestSchema = message("etcdserverpb.MemberRemoveRequest", {
-  ID: [1, "uint64"],
-});
+export const MemberRemoveRequestSchema = message(
+  "etcdserverpb.MemberRemoveRequest",
+  {
+    ID: [1, "uint64"],
+  },
+  { names: { ID: "ID" } },
+);
 
 export const MemberRemoveResponseSchema = message("etcdserverpb.MemberRemoveResponse", {
   header: [1, ResponseHeaderSchema],
   members: [2, MemberSchema, "list"],
 });
 
-export const MemberUpdateRequestSchema = message("etcdserverpb.MemberUpdateRequest", {
-  ID: [1, "uint64"],
-  peerURLs: [2, "string", "list"],
-});
+export const MemberUpdateRequestSchema = message(
+  "etcdserverpb.MemberUpdateRequest",
+  {
+    ID: [1, "uint64"],
+    peerURLs: [2, "string", "list"],
+  },
+  { names: { ID: "ID", peerURLs: "peerURLs" } },
+);
 
 export const MemberUpdateResponseSchema = message("etcdserverpb.MemberUpdateResponse", {
   header: [1, ResponseHeaderSchema],
@@ -236,25 +265,43 @@ export const MemberListResponseSchema = message("etcdserverpb.MemberListResponse
   members: [2, MemberSchema, "list"],
 });
 
-export const MemberPromoteRequestSchema = message("etcdserverpb.MemberPromoteRequest", {
-  ID: [1, "uint64"],
-});
+export const MemberPromoteRequestSchema = message(
+  "etcdserverpb.MemberPromoteRequest",
+  {
+    ID: [1, "uint64"],
+  },
+  { names: { ID: "ID" } },
+);
 
 export const MemberPromoteResponseSchema = message("etcdserverpb.MemberPromoteResponse", {
   header: [1, ResponseHeaderSchema],
   members: [2, MemberSchema, "list"],
 });
 
-export const AlarmRequestSchema = message("etcdserverpb.AlarmRequest", {
-  action: [1, "enum"],
-  memberID: [2, "uint64"],
-  alarm: [3, "enum"],
-});
+export const AlarmRequestSchema = message(
+  "etcdserverpb.AlarmRequest",
+  {
+    action: [1, "enum"],
+    memberID: [2, "uint64"],
+    alarm: [3, "enum"],
+  },
+  {
+    names: { memberID: "memberID" },
+    enums: {
+      action: { GET: 0, ACTIVATE: 1, DEACTIVATE: 2 },
+      alarm: { NONE: 0, NOSPACE: 1, CORRUPT: 2 },
+    },
+  },
+);
 
-export const AlarmMemberSchema = message("etcdserverpb.AlarmMember", {
-  memberID: [1, "uint64"],
-  alarm: [2, "enum"],
-});
+export const AlarmMemberSchema = message(
+  "etcdserverpb.AlarmMember",
+  {
+    memberID: [1, "uint64"],
+    alarm: [2, "enum"],
+  },
+  { names: { memberID: "memberID" }, enums: { alarm: { NONE: 0, NOSPACE: 1, CORRUPT: 2 } } },
+);
 
 export const AlarmResponseSchema = message("etcdserverpb.AlarmResponse", {
   header: [1, ResponseHeaderSchema],
@@ -263,26 +310,46 @@ export const AlarmResponseSchema = message("etcdserverpb.AlarmResponse", {
 
 export const StatusRequestSchema = message("etcdserverpb.StatusRequest", {});
 
-export const DowngradeInfoSchema = message("etcdserverpb.DowngradeInfo", {
-  enabled: [1, "bool"],
-  targetVersion: [2, "string"],
-});
+export const DowngradeInfoSchema = message(
+  "etcdserverpb.DowngradeInfo",
+  {
+    enabled: [1, "bool"],
+    targetVersion: [2, "string"],
+  },
+  { names: { targetVersion: "targetVersion" } },
+);
 
-export const StatusResponseSchema = message("etcdserverpb.StatusResponse", {
-  header: [1, ResponseHeaderSchema],
-  version: [2, "string"],
-  dbSize: [3, "int64"],
-  leader: [4, "uint64"],
-  raftIndex: [5, "uint64"],
-  raftTerm: [6, "uint64"],
-  raftAppliedIndex: [7, "uint64"],
-  errors: [8, "string", "list"],
-  dbSizeInUse: [9, "int64"],
-  isLearner: [10, "bool"],
-  storageVersion: [11, "string"],
-  dbSizeQuota: [12, "int64"],
-  downgradeInfo: [13, DowngradeInfoSchema],
-});
+export const StatusResponseSchema = message(
+  "etcdserverpb.StatusResponse",
+  {
+    header: [1, ResponseHeaderSchema],
+    version: [2, "string"],
+    dbSize: [3, "int64"],
+    leader: [4, "uint64"],
+    raftIndex: [5, "uint64"],
+    raftTerm: [6, "uint64"],
+    raftAppliedIndex: [7, "uint64"],
+    errors: [8, "string", "list"],
+    dbSizeInUse: [9, "int64"],
+    isLearner: [10, "bool"],
+    storageVersion: [11, "string"],
+    dbSizeQuota: [12, "int64"],
+    downgradeInfo: [13, DowngradeInfoSchema],
+  },
+  {
+    names: {
+      dbSize: "dbSize",
+      raftIndex: "raftIndex",
+      raftTerm: "raftTerm",
+      raftAppliedIndex: "raftAppliedIndex",
+      dbSizeInUse: "dbSizeInUse",
+      isLearner: "isLearner",
+      storageVersion: "storageVersion",
+      dbSizeQuota: "dbSizeQuota",
+      downgradeInfo: "downgradeInfo",
+    },
+  },
+);
 
 export const DefragmentRequestSchema = message("etcdserverpb.DefragmentRequest", {});
 
@@ -317,18 +384,26 @@ export const SnapshotResponseSchema = message("etcdserverpb.SnapshotResponse", {
   version: [4, "string"],
 });
 
-export const MoveLeaderRequestSchema = message("etcdserverpb.MoveLeaderRequest", {
-  targetID: [1, "uint64"],
-});
+export const MoveLeaderRequestSchema = message(
+  "etcdserverpb.MoveLeaderRequest",
+  {
+    targetID: [1, "uint64"],
+  },
+  { names: { targetID: "targetID" } },
+);
 
 export const MoveLeaderResponseSchema = message("etcdserverpb.MoveLeaderResponse", {
   header: [1, ResponseHeaderSchema],
 });
 
-export const DowngradeRequestSchema = message("etcdserverpb.DowngradeRequest", {
-  action: [1, "enum"],
-  version: [2, "string"],
-});
+export const DowngradeRequestSchema = message(
+  "etcdserverpb.DowngradeRequest",
+  {
+    action: [1, "enum"],
+    version: [2, "string"],
+  },
+  { enums: { action: { VALIDATE: 0, ENABLE: 1, CANCEL: 2 } } },
+);
 
 export const DowngradeResponseSchema = message("etcdserverpb.DowngradeResponse", {
   header: [1, ResponseHeaderSchema],
@@ -339,9 +414,13 @@ export const HealthCheckRequestSchema = message("grpc.health.v1.HealthCheckReque
   service: [1, "string"],
 });
 
-export const HealthCheckResponseSchema = message("grpc.health.v1.HealthCheckResponse", {
-  status: [1, "enum"],
-});
+export const HealthCheckResponseSchema = message(
+  "grpc.health.v1.HealthCheckResponse",
+  {
+    status: [1, "enum"],
+  },
+  { enums: { status: { UNKNOWN: 0, SERVING: 1, NOT_SERVING: 2, SERVICE_UNKNOWN: 3 } } },
+);
 
 export const HealthListRequestSchema = message("grpc.health.v1.HealthListRequest", {});
 
@@ -351,13 +430,17 @@ export const HealthListResponseSchema = message("grpc.health.v1.HealthListRespon
 
 export const PriorityListRequestSchema = message("holdfastpb.PriorityListRequest", {});
 
-export const MemberPrioritySchema = message("holdfastpb.MemberPriority", {
-  ID: [1, "uint64"],
-  name: [2, "string"],
-  priority: [3, "uint32"],
-  flag: [4, "uint32"],
-  overridden: [5, "bool"],
-});
+export const MemberPrioritySchema = message(
+  "holdfastpb.MemberPriority",
+  {
+    ID: [1, "uint64"],
+    name: [2, "string"],
+    priority: [3, "uint32"],
+    flag: [4, "uint32"],
+    overridden: [5, "bool"],
+  },
+  { names: { ID: "ID" } },
+);
 
 export const PriorityResponseSchema = message("holdfastpb.PriorityResponse", {
   header: [1, ResponseHeaderSchema],
@@ -366,11 +449,15 @@ export const PriorityResponseSchema = message("holdfastpb.PriorityResponse", {
   held: [4, "bool"],
 });
 
-export const PrioritySetRequestSchema = message("holdfastpb.PrioritySetRequest", {
-  ID: [1, "uint64"],
-  priority: [2, "uint32"],
-  reset: [3, "bool"],
-});
+export const PrioritySetRequestSchema = message(
+  "holdfastpb.PrioritySetRequest",
+  {
+    ID: [1, "uint64"],
+    priority: [2, "uint32"],
+    reset: [3, "bool"],
+  },
+  { names: { ID: "ID" } },
+);
 
 export const LeaderReleaseRequestSchema = message("holdfastpb.LeaderReleaseRequest", {});
 
@@ -482,40 +569,64 @@ export const UnlockResponseSchema = message("v3lockpb.UnlockResponse", {
   header: [1, ResponseHeaderSchema],
 });
 
-export const LeaseKeepAliveResponseSchema = message("etcdserverpb.LeaseKeepAliveResponse", {
-  header: [1, ResponseHeaderSchema],
-  ID: [2, "int64"],
-  TTL: [3, "int64"],
-});
+export const LeaseKeepAliveResponseSchema = message(
+  "etcdserverpb.LeaseKeepAliveResponse",
+  {
+    header: [1, ResponseHeaderSchema],
+    ID: [2, "int64"],
+    TTL: [3, "int64"],
+  },
+  { names: { ID: "ID", TTL: "TTL" } },
+);
 
 export const LeaseLeasesRequestSchema = message("etcdserverpb.LeaseLeasesRequest", {});
 
-export const LeaseStatusSchema = message("etcdserverpb.LeaseStatus", {
-  ID: [1, "int64"],
-});
+export const LeaseStatusSchema = message(
+  "etcdserverpb.LeaseStatus",
+  {
+    ID: [1, "int64"],
+  },
+  { names: { ID: "ID" } },
+);
 
 export const LeaseLeasesResponseSchema = message("etcdserverpb.LeaseLeasesResponse", {
   header: [1, ResponseHeaderSchema],
   leases: [2, LeaseStatusSchema, "list"],
 });
 
-export const LeaseTimeToLiveRequestSchema = message("etcdserverpb.LeaseTimeToLiveRequest", {
-  ID: [1, "int64"],
-  keys: [2, "bool"],
-});
+export const LeaseTimeToLiveRequestSchema = message(
+  "etcdserverpb.LeaseTimeToLiveRequest",
+  {
+    ID: [1, "int64"],
+    keys: [2, "bool"],
+  },
+  { names: { ID: "ID" } },
+);
 
-export const LeaseInternalRequestSchema = message("leasepb.LeaseInternalRequest", {
-  LeaseTimeToLiveRequest: [1, LeaseTimeToLiveRequestSchema],
-});
+export const LeaseInternalRequestSchema = message(
+  "leasepb.LeaseInternalRequest",
+  {
+    LeaseTimeToLiveRequest: [1, LeaseTimeToLiveRequestSchema],
+  },
+  { names: { LeaseTimeToLiveRequest: "LeaseTimeToLiveRequest" } },
+);
 
-export const LeaseTimeToLiveResponseSchema = message("etcdserverpb.LeaseTimeToLiveResponse", {
-  header: [1, ResponseHeaderSchema],
-  ID: [2, "int64"],
-  TTL: [3, "int64"],
-  grantedTTL: [4, "int64"],
-  keys: [5, "bytes", "list"],
-});
+export const LeaseTimeToLiveResponseSchema = message(
+  "etcdserverpb.LeaseTimeToLiveResponse",
+  {
+    header: [1, ResponseHeaderSchema],
+    ID: [2, "int64"],
+    TTL: [3, "int64"],
+    grantedTTL: [4, "int64"],
+    keys: [5, "bytes", "list"],
+  },
+  { names: { ID: "ID", TTL: "TTL", grantedTTL: "grantedTTL" } },
+);
 
-export const LeaseInternalResponseSchema = message("leasepb.LeaseInternalResponse", {
-  LeaseTimeToLiveResponse: [1, LeaseTimeToLiveResponseSchema],
-});
+export const LeaseInternalResponseSchema = message(
+  "leasepb.LeaseInternalResponse",
+  {
+    LeaseTimeToLiveResponse: [1, LeaseTimeToLiveResponseSchema],
+  },
+  { names: { LeaseTimeToLiveResponse: "LeaseTimeToLiveResponse" } },
+);

@@ -5,7 +5,7 @@ import { MalformedError, Prng } from "#base";
 import { decodeAlarmResponse, encodeAlarmResponse } from "./alarm.ts";
 import { decodeMessage, encodeMessage } from "./cold.ts";
 import * as schemas from "./cold-schemas.ts";
-import { COLD_SCHEMAS_FILE, coldSchemasSource } from "../../../tools/generate/cold-schemas.ts";
+import { schemaFiles } from "../../../tools/generate/cold-schemas.ts";
 import { fieldUint } from "./fields.ts";
 import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveResponse } from "./index.ts";
 import { marshal } from "./marshal.ts";
@@ -65,7 +65,9 @@ test("fieldUint: field numbers above 15 get two-byte tags", () => {
   assert.equal(bytes.toString("hex"), "800101");
 });
 
-test("cold-schemas.ts: is what `npm run proto` generates", () => {
+test("schema files: are what `npm run proto` generates", () => {
   const tokens = (source: string): string[] | null => source.match(/\w+|[^\s,]/g);
-  assert.deepEqual(tokens(readFileSync(COLD_SCHEMAS_FILE, "utf8")), tokens(coldSchemasSource()));
+  for (const [file, text] of schemaFiles()) {
+    assert.deepEqual(tokens(readFileSync(file, "utf8")), tokens(text));
+  }
 });

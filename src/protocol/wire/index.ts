@@ -2,7 +2,14 @@ export * from "./alarm.ts";
 export { entryForEtcd, raisesHiddenAlarm } from "./alarm-entry.ts";
 export { decodeMessage, encodeMessage, writeMessage } from "./cold.ts";
 export * from "./cold-schemas.ts";
-export { type Fields, type MessageShape, type Schema } from "./schema.ts";
+export { METHOD_SCHEMAS } from "./method-schemas.ts";
+export {
+  type Description,
+  type Fields,
+  type MessageShape,
+  type Schema,
+  snakeCase,
+} from "./schema.ts";
 export {
   decodeHeaderOf,
   encodeHeader,

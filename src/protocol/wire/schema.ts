@@ -36,13 +36,40 @@ export type Field =
 /** Fields must be listed in numeric order, which is their order on the wire. */
 export type Fields = Readonly<Record<string, Field>>;
 
-export interface Schema<F extends Fields = Fields> {
+/** What JSON needs to know about a message, beside the numbers and kinds of its fields. */
+export interface Spelling {
+  /** The names in the .proto file, for the fields whose name there is not their snake case. */
+  readonly names?: Readonly<Record<string, string>> | undefined;
+  /** The values of each field of the kind "enum". */
+  readonly enums?: Readonly<Record<string, Readonly<Record<string, number>>>> | undefined;
+}
+
+/** A function stands for a message that contains the present one. */
+type DescribedKind = Scalar | Description | (() => Description);
+
+/** Describes any message to the JSON gateway, also one that only a hand-written codec handles. */
+export interface Description extends Spelling {
+  readonly typeName: string;
+  readonly fields: Readonly<
+    Record<string, readonly [number: number, kind: DescribedKind, label?: "list" | "map" | "oneof"]>
+  >;
+}
+
+export interface Schema<F extends Fields = Fields> extends Spelling {
   readonly typeName: string;
   readonly fields: F;
 }
 
-export function message<const F extends Fields>(typeName: string, fields: F): Schema<F> {
-  return { typeName, fields };
+export function message<const F extends Fields>(
+  typeName: string,
+  fields: F,
+  spelling?: Spelling,
+): Schema<F> {
+  return { typeName, fields, names: spelling?.names, enums: spelling?.enums };
+}
+
+export function snakeCase(name: string): string {
+  return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }
 
 type OneShape<K> =

@@ -6,11 +6,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
-import { SCHEMA_TABLE } from "../../../src/api/gateway/schema-table.ts";
 import {
   decodeMessage,
   encodeMessage,
   LeaseLeasesResponseSchema,
+  METHOD_SCHEMAS,
   StatusResponseSchema,
 } from "#wire";
 import { authRequest, grant, READ, request, type Request } from "../../support/harness/auth.ts";
@@ -89,8 +89,7 @@ function comparable(path: string, bytes: Buffer): string {
     const sizeless = { ...status, dbSize: 0n, dbSizeInUse: 0n };
     return encodeMessage(StatusResponseSchema, sizeless).toString("hex");
   }
-  const [, type = ""] = SCHEMA_TABLE.methods[path] ?? [];
-  if (SCHEMA_TABLE.messages[type]?.[0]?.[1] !== "header") return bytes.toString("hex");
+  if (METHOD_SCHEMAS[path]?.[1].fields["header"]?.[0] !== 1) return bytes.toString("hex");
   const end = 2 + (bytes[1] ?? 0);
   const { header } = decodeMessage(LeaseLeasesResponseSchema, bytes.subarray(0, end));
   return `${header?.clusterId} ${header?.memberId} ${header?.raftTerm} ${bytes.toString("hex", end)}`;

@@ -1,7 +1,7 @@
 /** Random requests for any gRPC method, built from its schema, with sizes at every limit. */
 import { ByteWriter, type Prng } from "#base";
-import { SCHEMA_TABLE } from "../../../src/api/gateway/schema-table.ts";
-import type { FieldRow } from "../../../src/api/gateway/schema-types.ts";
+import { METHOD_SCHEMAS } from "#wire";
+import { type JsonField, type MessageType, methodTypes } from "../../../src/api/gateway/schema.ts";
 
 export const REQUEST_BYTES_MAX = 16 * 1024;
 export const VALUES = ["left", "right"];
@@ -19,9 +19,10 @@ const REVISIONS = [1n, 2n, 3n, 6n, 1_000_000n];
 const DEPTHS = [127, 128, 128, 129, 255, 256];
 const WIDTHS = [127, 128, 129];
 const MESSAGE_DEPTH_MAX = 6;
+const REQUEST_OP = methodTypes(TXN).request.byName.get("success")!.message!;
 
 export function randomRequest(prng: Prng, path: string): Buffer {
-  const type = SCHEMA_TABLE.methods[path]?.[0];
+  const type = path in METHOD_SCHEMAS ? methodTypes(path).request : undefined;
   if (type === undefined || prng.below(40) === 0) return prng.bytes(prng.below(4));
   if (path === TXN && prng.below(3) === 0) return txnAtLimit(prng);
   return message(prng, type, 0);
@@ -48,7 +49,7 @@ function txnAtLimit(prng: Prng): Buffer {
     delimited(3, Buffer.from(prng.pick(KEYS))),
     delimited(7, Buffer.from(prng.pick(VALUES))),
   ]);
-  const operation = delimited(2, message(prng, "etcdserverpb.RequestOp", MESSAGE_DEPTH_MAX - 1));
+  const operation = delimited(2, message(prng, REQUEST_OP, MESSAGE_DEPTH_MAX - 1));
   const branch =
     prng.below(3) === 0
       ? Buffer.concat(Array.from({ length: prng.pick(WIDTHS) }, () => operation))
@@ -56,15 +57,15 @@ function txnAtLimit(prng: Prng): Buffer {
   return Buffer.concat([delimited(1, compare), branch]);
 }
 
-function message(prng: Prng, type: string, depth: number): Buffer {
-  const rows = SCHEMA_TABLE.messages[type] ?? [];
-  const oneofs = rows.filter(([, , , label]) => label === "oneof");
+function message(prng: Prng, type: MessageType, depth: number): Buffer {
+  const rows = [...type.byTag.values()];
+  const oneofs = rows.filter(({ isOneof }) => isOneof);
   const chosen = oneofs.length === 0 ? undefined : prng.pick(oneofs);
-  const countOf = (row: FieldRow): number => {
-    const [, name, kind, label] = row;
-    if (kind in SCHEMA_TABLE.messages && depth >= MESSAGE_DEPTH_MAX) return 0;
-    if (label === "oneof") return Number(row === chosen);
-    if (label === "repeated") return prng.below(3);
+  const countOf = (row: JsonField): number => {
+    const { name, kind, isOneof, isRepeated } = row;
+    if (kind === "message" && depth >= MESSAGE_DEPTH_MAX) return 0;
+    if (isOneof) return Number(row === chosen);
+    if (isRepeated) return prng.below(3);
     // Most requests should pass validation, so that they reach authorization and the store.
     const isNeeded = /^(key|name|leader|ID|TTL)$/.test(name);
     if (isNeeded) return Number(prng.below(30) > 0);
@@ -75,14 +76,15 @@ function message(prng: Prng, type: string, depth: number): Buffer {
   );
 }
 
-function field(prng: Prng, [number, name, type]: FieldRow, depth: number): Buffer {
-  if (type in SCHEMA_TABLE.messages) return delimited(number, message(prng, type, depth + 1));
-  if (type === "string") return delimited(number, Buffer.from(prng.pick(NAMES)));
-  if (type === "bytes") return delimited(number, Buffer.from(bytesFor(prng, name)));
+function field(prng: Prng, row: JsonField, depth: number): Buffer {
+  const { name, kind } = row;
+  const number = row.tag >>> 3;
+  if (row.message !== undefined) return delimited(number, message(prng, row.message, depth + 1));
+  if (kind === "string") return delimited(number, Buffer.from(prng.pick(NAMES)));
+  if (kind === "bytes") return delimited(number, Buffer.from(bytesFor(prng, name)));
   let value = prng.pick(name === "revision" ? REVISIONS : NUMBERS);
-  if (type === "bool") value = 1n;
-  const names = SCHEMA_TABLE.enums[type];
-  if (names !== undefined) value = BigInt(prng.below(Object.keys(names).length + 1));
+  if (kind === "bool") value = 1n;
+  if (kind === "enum") value = BigInt(prng.below(row.values.length + 1));
   const bytes = [number * 8];
   for (let rest = BigInt.asUintN(64, value); ; rest >>= 7n) {
     bytes.push(Number(rest & 0x7fn) | (rest < 0x80n ? 0 : 0x80));

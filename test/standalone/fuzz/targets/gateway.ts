@@ -1,9 +1,9 @@
 /** A JSON body for the method that the first byte chooses. It must survive a round trip. */
 import assert from "node:assert/strict";
+import { METHOD_SCHEMAS } from "#wire";
 import { InvalidJson, JsonReader } from "../../../../src/api/gateway/json-reader.ts";
 import { jsonToProto } from "../../../../src/api/gateway/json-to-proto.ts";
 import { ProtoToJson } from "../../../../src/api/gateway/proto-to-json.ts";
-import { SCHEMA_TABLE } from "../../../../src/api/gateway/schema-table.ts";
 import { type MessageType, methodTypes } from "../../../../src/api/gateway/schema.ts";
 import { chunksOf, refused, withChoice } from "../target.ts";
 
@@ -11,7 +11,7 @@ export const SOURCES = ["json-reader.ts", "json-to-proto.ts", "proto-to-json.ts"
   (file) => `src/api/gateway/${file}`,
 );
 
-const METHODS = Object.keys(SCHEMA_TABLE.methods);
+const METHODS = Object.keys(METHOD_SCHEMAS);
 const range = { key: "YQ==", range_end: "Yg==", limit: 5, sortOrder: "DESCEND", keys_only: true };
 const put = { key: "YQ==", value: "-_8", lease: "9223372036854775807", prev_kv: true };
 const compare = [{ key: "YQ==", target: "MOD", result: "LESS", mod_revision: "1e2" }];
