@@ -1,6 +1,7 @@
 /** What the two builds need of a machine. It is checked before anything is installed. */
 
-const NODE_MAJOR_MIN = 26;
+/** As `engines` in package.json. Older releases lack `zlib.crc32c`. */
+const NODE_OLDEST = "26.14";
 /** Each of these comes with a prebuilt binary, in an optional package for each system. */
 const COMPILERS = ["typescript", "rollup", "esbuild"];
 export const CLIENT_TOOLS = [...COMPILERS, "@types/node"];
@@ -12,8 +13,8 @@ export const THIS_MACHINE = {
 };
 
 function tooOld(node) {
-  if (Number.parseInt(node, 10) >= NODE_MAJOR_MIN) return undefined;
-  return `Node.js ${node} is too old; install Node.js ${NODE_MAJOR_MIN} or newer`;
+  if (node.localeCompare(NODE_OLDEST, "en", { numeric: true }) >= 0) return undefined;
+  return `Node.js ${node} is too old; install Node.js ${NODE_OLDEST} or newer`;
 }
 
 /** Returns why the machine cannot build the server, or undefined. */

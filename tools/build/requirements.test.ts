@@ -16,27 +16,28 @@ const client = (system: string, node: string) =>
   clientUnsupportedReason(machine(system, node), packages);
 
 test("serverUnsupportedReason: Windows → refused, naming the client's command", () => {
-  assert.match(server("win32-x64", "26.0.0"), /WSL 2.*package:client/);
+  assert.match(server("win32-x64", "26.15.0"), /WSL 2.*package:client/);
 });
 
 test("both builds: the Node.js that package.json names is enough, and an older one is refused", () => {
-  const major = Number(packages[""].engines.node.replace(">=", ""));
+  const oldest = packages[""].engines.node.replace(">=", "");
   for (const reasonOf of [server, client]) {
-    assert.equal(reasonOf("linux-x64", `${major}.0.0`), undefined);
-    assert.equal(
-      reasonOf("darwin-arm64", `${major - 1}.9.0`),
-      `Node.js ${major - 1}.9.0 is too old; install Node.js ${major} or newer`,
-    );
+    for (const node of [`${oldest}.0`, "27.0.0"])
+      assert.equal(reasonOf("linux-x64", node), undefined);
+    for (const node of ["26.9.1", "24.21.0"]) {
+      const refusal = `Node.js ${node} is too old; install Node.js ${oldest} or newer`;
+      assert.equal(reasonOf("darwin-arm64", node), refusal);
+    }
   }
 });
 
 test("clientUnsupportedReason: the lock file has the compilers for Linux, macOS and Windows", () => {
   for (const platform of ["linux", "darwin", "win32"]) {
-    assert.equal(client(`${platform}-x64`, "26.0.0"), undefined);
-    assert.equal(client(`${platform}-arm64`, "26.0.0"), undefined);
+    assert.equal(client(`${platform}-x64`, "26.15.0"), undefined);
+    assert.equal(client(`${platform}-arm64`, "26.15.0"), undefined);
   }
 });
 
 test("clientUnsupportedReason: a system without a compiler → refused", () => {
-  assert.match(client("win32-ia32", "26.0.0"), /typescript, which has no binary for win32-ia32/);
+  assert.match(client("win32-ia32", "26.15.0"), /typescript, which has no binary for win32-ia32/);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { crc32c, useNativeCrc32c } from "./crc32c.ts";
+import { crc32c } from "./crc32c.ts";
 
 test("crc32c: the check values of RFC 3720 B.4", () => {
   assert.equal(crc32c(0, Buffer.from("123456789")), 0xe3069283);
@@ -16,11 +16,16 @@ test("crc32c: a value continued over any split equals the whole", () => {
   }
 });
 
-test("crc32c: with a native function → only long inputs go to it, with an unsigned seed", () => {
-  const calls: number[][] = [];
-  useNativeCrc32c((bytes, seed) => calls.push([bytes.byteOffset, bytes.length, seed]));
-  const bytes = Buffer.alloc(1_000).subarray(10);
-  crc32c(0, bytes, 0, 511);
-  crc32c(-1, bytes, 5, 517);
-  assert.deepEqual(calls, [[15, 512, 0xffffffff]]);
+test("crc32c: shared memory, an offset and a signed seed → the same as for a plain copy", () => {
+  const bytes = Buffer.from(new SharedArrayBuffer(2_000)).fill("record").subarray(3);
+  assert.equal(
+    crc32c(-1, bytes, 5, 1_500),
+    crc32c(0xffffffff, Buffer.from(bytes.subarray(5, 1_500))),
+  );
+});
+
+test("crc32c: no bytes → the seed", () => {
+  for (const bytes of [Buffer.alloc(0), new Uint8Array(new ArrayBuffer(0))]) {
+    assert.equal(crc32c(0x12345678, bytes), 0x12345678);
+  }
 });

@@ -15,7 +15,7 @@ export { closing } from "./closing.ts";
 export { compareShort } from "./compare-short.ts";
 export { copyShort } from "./copy-short.ts";
 export { BackgroundSync } from "./background-sync.ts";
-export { crc32c, type NativeCrc32c, useNativeCrc32c } from "./crc32c.ts";
+export { crc32c } from "./crc32c.ts";
 export { freeBuffer } from "./free-buffer.ts";
 export { mapStrings, printable, printableLines } from "./printable.ts";
 export { ctlLine, shellLine, shellWord } from "./shell-word.ts";

@@ -38,7 +38,6 @@ export {
 } from "./files/member-directories.ts";
 export { isMountPoint } from "./files/mounts.ts";
 export { sha256OfFile } from "./files/hash-file.ts";
-export { loadNativeCrc32c } from "./system/native-crc32c.ts";
 export { giveOwner } from "./files/owner.ts";
 export { IS_LINUX } from "#native";
 export { openProcessMemory } from "./process/process-memory.ts";

@@ -79,10 +79,12 @@ test("launcher: uses Node.js from PATH if the package has none, and rejects one 
   const launcher = join(root, "bin", "holdfast");
   const old = join(root, "old");
   mkdirSync(old);
-  writeFileSync(join(old, "node"), "#!/bin/sh\necho v25.1.2\n", { mode: 0o755 });
-  const refused = call(launcher, [], { path: `${old}:/usr/bin:/bin` });
-  assert.equal(refused.status, 1);
-  assert.equal(refused.err, "holdfast: Node.js 26 or newer must be on PATH, but found v25.1.2");
+  for (const version of ["v8.1.0", "v18.20.0", "v24.21.0", "v26.9.0", "v26.13.1"]) {
+    writeFileSync(join(old, "node"), `#!/bin/sh\necho ${version}\n`, { mode: 0o755 });
+    const { status, err } = call(launcher, [], { path: `${old}:/usr/bin:/bin` });
+    assert.equal(status, 1);
+    assert.equal(err, `holdfast: Node.js 26.14 or newer must be on PATH, but found ${version}`);
+  }
   const onPath = call(launcher, ["x"], { path: `${dirname(process.execPath)}:/usr/bin:/bin` });
   assert.match(onPath.out, /^\d+ x /);
 });

@@ -22,7 +22,7 @@ const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"))
 const ETCD = "etcd-v3.7.1-linux";
 const ARM64_LIBRARIES = "/usr/aarch64-linux-gnu";
 
-/** Uses every native addon: the file lock, LMDB, CRC-32C, bcrypt, and koffi to notify systemd. */
+/** Uses every native addon: the file lock, LMDB, bcrypt, and koffi to notify systemd. */
 const SERVE = `
 export PATH=$tree/bin:$PATH ETCDCTL_COMMAND_TIMEOUT=120s ETCDCTL_DIAL_TIMEOUT=120s
 serve() {
@@ -33,7 +33,6 @@ serve() {
   done
 }
 serve
-if grep "cannot load" log >&2; then exit 1; fi
 etcdctl put greeting hello
 etcdctl put large "$(seq 1000)" >/dev/null
 etcdctl user add alice:secret

@@ -7,15 +7,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
 
-const NAMES = [
-  "lmdb",
-  "pino",
-  "bcrypt",
-  "fs-native-extensions",
-  "@badrap/valita",
-  "@node-rs/crc32",
-  "@exodus/bytes",
-];
+const NAMES = ["lmdb", "pino", "bcrypt", "fs-native-extensions", "@badrap/valita", "@exodus/bytes"];
 
 /** What the program imports from the package, for those that have no main module. */
 const SUBMODULES = new Map([["@exodus/bytes", "@exodus/bytes/encoding-lite.js"]]);
@@ -67,7 +59,7 @@ export async function bundlePackages(directory) {
       bundle: true,
       platform: "node",
       target: "node26",
-      external: ["*.node", "*.wasi.cjs", "@node-rs/crc32-*", "bun:ffi"],
+      external: ["*.node", "bun:ffi"],
       plugins: [withoutMessagePackAddon],
       banner: { js: FUNCTION_START + relocation },
       footer: { js: "})" },

@@ -8,7 +8,6 @@ export const ADDONS: Readonly<Record<string, string>> = {
   koffi: "@koromix/koffi-linux-ARCH/linux_ARCH/koffi.node",
   bcrypt: "bcrypt/prebuilds/linux-ARCH/bcrypt.glibc.node",
   "fs-native-extensions": "fs-native-extensions/prebuilds/linux-ARCH/fs-native-extensions.node",
-  "@node-rs/crc32": "@node-rs/crc32-linux-ARCH-gnu/crc32.linux-ARCH-gnu.node",
 };
 
 const STANDARD_STREAMS = 3;

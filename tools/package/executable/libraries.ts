@@ -9,7 +9,7 @@ function substitutesIn(name: string): [RegExp, string][] {
   const addon = `require("addon:${name}")`;
   return [
     [/^(node-gyp-build(-optional-packages)?|require-addon)$/, `() => ${addon}`],
-    [/^(@koromix\/koffi-.*|@node-rs\/crc32)$/, addon],
+    [/^@koromix\/koffi-/, addon],
     // Optional addons, which Holdfast does not use.
     [/^msgpackr-extract$/, "null"],
   ];

@@ -9,7 +9,6 @@ import {
   checkMemberAccess,
   explainFileError,
   hostDisk,
-  loadNativeCrc32c,
   lockMemberDirectories,
   makeMemberDirectories,
   systemClock,
@@ -105,10 +104,6 @@ export function startMember(
   logger: Logger,
   supervisor?: SupervisingAgent,
 ): Promise<StartedMember> {
-  const reason = loadNativeCrc32c();
-  if (reason !== undefined) {
-    logger.warn("cannot load @node-rs/crc32; checksums will use more CPU time", { error: reason });
-  }
   return untilStarted((previous) =>
     compose(logger, (parts) => attempt(config, logger, parts, supervisor, previous)),
   ).catch((error: unknown) => Promise.reject(explainFileError(error, config.dataDirectory)));
