@@ -1,6 +1,7 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import { hasBody } from "./http-body.ts";
 import { createServer } from "./node-http.ts";
 
 const HEADERS_CHECK_PERIOD_MS_MAX = 10_000;
@@ -11,7 +12,11 @@ export interface AcceptedServerOptions {
   readonly requestTimeoutMs: number;
   /** Whether to respond to a client that half-closes after its request, like `printf ... | nc`. */
   readonly allowsHalfOpen: boolean;
-  /** Handles requests to upgrade to `protocol`. Other `Upgrade` headers are ignored. */
+  /**
+   * Handles requests to upgrade to `protocol`. The `Upgrade` header is ignored if it names another
+   * protocol, or if the request has a body: node:http would hold the new protocol's bytes back
+   * behind a stream of its own until someone has read that body.
+   */
   readonly upgrade: {
     readonly protocol: string;
     readonly accept: (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
@@ -32,9 +37,14 @@ export class AcceptedServer {
       requestTimeout: requestTimeoutMs,
       keepAliveTimeout: headersTimeoutMs,
       connectionsCheckingInterval: Math.min(headersTimeoutMs, HEADERS_CHECK_PERIOD_MS_MAX),
-      shouldUpgradeCallback: ({ headers }) => headers.upgrade?.toLowerCase() === upgrade.protocol,
+      shouldUpgradeCallback: (request) =>
+        request.headers.upgrade?.toLowerCase() === upgrade.protocol && !hasBody(request),
     });
-    this.#server.on("upgrade", upgrade.accept);
+    this.#server.on("upgrade", (request, socket, head) => {
+      // node:http has removed its own listener, and an error without one would end the process.
+      socket.on("error", () => socket.destroy());
+      upgrade.accept(request, socket, head);
+    });
     // This property is missing from Node's type declarations.
     Object.assign(this.#server, { httpAllowHalfOpen: allowsHalfOpen });
     this.#server.on("request", onRequest);

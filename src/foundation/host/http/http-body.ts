@@ -80,3 +80,8 @@ export function joinHeaders(headers: IncomingHttpHeaders): Record<string, string
   }
   return joined;
 }
+
+/** Whether the headers announce a body. Node's `complete` is false at first even without a body. */
+export function hasBody({ headers }: IncomingMessage): boolean {
+  return headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;
+}

@@ -10,7 +10,7 @@ import {
   UPGRADE_PROTOCOL,
 } from "#io";
 import { AcceptedServer } from "./accepted-server.ts";
-import { IncomingBody, joinHeaders } from "./http-body.ts";
+import { hasBody, IncomingBody, joinHeaders } from "./http-body.ts";
 import { retransmissionsOf } from "../net/retransmissions.ts";
 import { ServerResponse as NodeResponse } from "./node-http.ts";
 import { peerOf, SocketConnection } from "../net/socket-connection.ts";
@@ -111,11 +111,6 @@ function neutral(message: IncomingMessage, target: URL): HttpStreamRequest {
     body: new IncomingBody(message),
     peer: peerOf(message.socket),
   };
-}
-
-/** Whether the headers announce a body. Node's `complete` is false at first even without a body. */
-function hasBody({ headers }: IncomingMessage): boolean {
-  return headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;
 }
 
 class StreamResponse implements HttpStreamResponse {

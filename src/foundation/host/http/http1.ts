@@ -81,7 +81,6 @@ export class Http1Server {
 
   async #onWebSocket(upgrade: Upgrade): Promise<void> {
     const { request: message, socket } = upgrade;
-    socket.on("error", () => socket.destroy());
     try {
       const request = this.#requestOf(message, EMPTY, undefined);
       const answer = request === undefined ? BAD_TARGET : await this.#handler(request);
