@@ -1,5 +1,7 @@
 /** The worker thread of tracing.ts. It builds the spans of a batch of calls, and sends them. */
 import { constants, openSync, readFileSync, closeSync } from "node:fs";
+import { isIP } from "node:net";
+import tls, { type ConnectionOptions } from "node:tls";
 import { workerData } from "node:worker_threads";
 import { errorText } from "#base";
 import { notifyParent, serveCalls } from "#thread";
@@ -38,7 +40,23 @@ function readWithoutBlocking(path: string): Buffer {
   }
 }
 
+/**
+ * grpc-js sends the collector's address as the TLS server name even if it is an IP address, which
+ * Node.js refuses, and it has no option to send none. The certificate is still checked against the
+ * address. This changes only this thread's node:tls.
+ */
+function sendNoAddressAsServerName(): void {
+  const { connect } = tls;
+  const withoutAddress = (options: ConnectionOptions, onSecure?: () => void) =>
+    connect(
+      isIP(options.servername ?? "") === 0 ? options : { ...options, servername: "" },
+      onSecure,
+    );
+  Object.assign(tls, { connect: withoutAddress });
+}
+
 function serve(): void {
+  sendNoAddressAsServerName();
   // grpc-js has its own rules for no_proxy, so remove variables until only `isDirect` decides
   // whether a proxy is used. This changes only this thread's environment.
   const proxies = settings.isDirect ? ["grpc_proxy", "https_proxy", "http_proxy"] : [];

@@ -174,6 +174,26 @@ test("tracing: OTEL_* variables → mutual TLS and resource attributes", { skip 
   assert.deepEqual(received()[0].resource, { "service.name": "etcd", "k8s.pod.name": "a b" });
 });
 
+test("tracing: a certificate that lacks the collector's IP address → no traces", async (t) => {
+  const pki = new Pki();
+  const { certFile, keyFile } = pki.issue("otel");
+  const front = createTlsServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) });
+  front.on("secureConnection", (socket) => socket.on("error", () => socket.destroy()));
+  t.after(() => front.close());
+  await once(front.listen(0, "127.0.0.2"), "listening");
+  const address = `127.0.0.2:${(front.address() as AddressInfo).port}`;
+  const server = await start("holdfast", {
+    flags: ["--enable-distributed-tracing", `--distributed-tracing-address=${address}`],
+    env: { OTEL_EXPORTER_OTLP_CERTIFICATE: pki.caFile },
+  });
+  t.after(() => server.dispose());
+  const client = new TestClient(server.address);
+  t.after(() => client.close());
+  await server.says(/distributed tracing is enabled/);
+  await client.call(METHODS.put, PAIR, newTrace());
+  await server.says(/IP: 127\.0\.0\.2 is not in the cert's list/);
+});
+
 test("tracing: a variable that cannot be used → a warning, and the member serves", async (t) => {
   const env = { OTEL_EXPORTER_OTLP_HEADERS: `authorization=${SECRET}%0A` };
   const server = await start("holdfast", { flags: flagsFor(await freePort()), env });

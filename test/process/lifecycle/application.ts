@@ -1,6 +1,7 @@
 /** The cluster's clients: single connections for the checks, and an application that writes. */
 import { subscribe } from "node:diagnostics_channel";
 import { readFileSync } from "node:fs";
+import { checkServerIdentity } from "node:tls";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { credentials } from "@grpc/grpc-js";
@@ -42,8 +43,14 @@ export class Connection {
 
   constructor(host: number, { name, ca }: Identity) {
     const read = (file: string) => (name === undefined ? null : readFileSync(`${name}/${file}`));
-    const tls = ca && credentials.createSsl(ca, read("key.pem"), read("cert.pem"));
-    this.#client = new TestClient(`10.0.0.${host}:2379`, tls);
+    const address = `10.0.0.${host}`;
+    const verify = {
+      checkServerIdentity: (_, certificate) => checkServerIdentity(address, certificate),
+    };
+    const tls = ca && credentials.createSsl(ca, read("key.pem"), read("cert.pem"), verify);
+    // grpc-js would send the address as the TLS server name, which Node.js refuses.
+    const options = ca && { "grpc.ssl_target_name_override": "localhost" };
+    this.#client = new TestClient(`${address}:2379`, tls, options);
     this.#name = name;
     this.host = `h${host}`;
   }

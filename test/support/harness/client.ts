@@ -161,12 +161,13 @@ export class TestClient {
   #isClosed = false;
 
   /** `address` is host:port. */
-  constructor(address: string, security = credentials.createInsecure()) {
+  constructor(address: string, security = credentials.createInsecure(), options = {}) {
     this.#client = new Client(address, security, {
       "grpc.max_receive_message_length": RECEIVE_BYTES_MAX,
       "grpc.max_send_message_length": RECEIVE_BYTES_MAX,
       "grpc.use_local_subchannel_pool": 1,
       "grpc.enable_retries": 0,
+      ...options,
       // Reconnect quickly after a server restart.
       "grpc.initial_reconnect_backoff_ms": 50,
       "grpc.max_reconnect_backoff_ms": 250,
