@@ -6,12 +6,12 @@ on:
 permissions:
   contents: read
 jobs:
-  # What a newcomer runs first: without root, and with nothing installed but the oldest Node.js.
+  # What a newcomer runs first: without root, and with nothing installed but Node.js.
   quick:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     container:
-      image: node:20-slim
+      image: node:26-slim
       options: --init --user 1001
     steps:
       - uses: actions/checkout@v7
@@ -44,7 +44,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v6
         with:
-          node-version: "20.18"
+          node-version: 26
       - name: Build and pack, in the system's own shell
         run: npm run package:client
       - name: Install and load the package
@@ -58,10 +58,6 @@ jobs:
           use='connect({ endpoints: "127.0.0.1:2379" }).close()'
           node --eval "require('holdfast-client').$use"
           node --input-type=module --eval "import { connect } from 'holdfast-client'; $use"
-      # The tests run the TypeScript sources.
-      - uses: actions/setup-node@v6
-        with:
-          node-version: 24
       - name: Run the tests that need neither the server nor its packages
         shell: bash
         run: |

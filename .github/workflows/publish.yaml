@@ -43,7 +43,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - name: Check the tag, and take the notes from the changelog
         run: |
           version=$(node -p 'require("./package.json").version')
@@ -187,6 +187,6 @@ jobs:
           name: out
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - name: Publish the npm package
         run: npm publish "./release/${{ matrix.package }}-${GITHUB_REF_NAME#v}.tgz" --provenance --access public

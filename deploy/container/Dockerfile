@@ -1,14 +1,13 @@
 # Build it from the root of a checkout. See docs/operating/install.md#containers.
 
-# Needs Node.js 20 or newer, npm and glibc. Nothing of it reaches the final image.
-ARG BUILD_IMAGE=docker.io/library/node:24-bookworm-slim
+# Needs Node.js 26.14 or newer, npm and glibc. Nothing of it reaches the final image.
+ARG BUILD_IMAGE=docker.io/library/node:26-bookworm-slim
 # Needs glibc 2.34 or newer, libstdc++, sh and coreutils.
 ARG BASE_IMAGE=docker.io/library/debian:bookworm-slim
 
 FROM ${BUILD_IMAGE} AS build
 WORKDIR /build
 COPY package.json package-lock.json ./
-COPY tools/runtime tools/runtime
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
 RUN npm run package -- --format directory --arch "$(node -p process.arch)" \

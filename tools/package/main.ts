@@ -100,7 +100,10 @@ async function writeRelease(options: Options, work: string): Promise<void> {
     const tree = join(work, name);
     installTree(npmPackage, tree, arch);
     const sbom = join(outputDirectory, `${name}.cdx.json`);
-    writeFileSync(sbom, sbomOf(tree, new Date(1_000 * Number(process.env.SOURCE_DATE_EPOCH))));
+    writeFileSync(
+      sbom,
+      sbomOf(tree, arch, new Date(1_000 * Number(process.env.SOURCE_DATE_EPOCH))),
+    );
     written(sbom);
     finishTree(tree, arch);
     if (formats.includes("deb")) {
@@ -109,7 +112,7 @@ async function writeRelease(options: Options, work: string): Promise<void> {
     }
     for (const etcdVersion of formats.includes("etcd") ? etcdVersions : []) {
       const files = join(work, `etcd-v${etcdVersion}-linux-${DEBIAN_ARCHITECTURE[arch]}`);
-      const source = { tree, runtime: join(tree, "runtime"), arch, etcdVersion };
+      const source = { tree, arch, etcdVersion };
       await buildExecutables({ ...source, work: `${files}.work`, outputDirectory: files });
       written(buildArchive(files, outputDirectory));
     }

@@ -1,9 +1,9 @@
 /** The software bill of materials in CycloneDX format: `npm sbom`, narrowed to what ships. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { output } from "./command.ts";
-
-const RUNTIME_WORKSPACE = "holdfast-runtime@0.0.0";
+import { output, ROOT } from "./command.ts";
+import { RUNTIME_PROJECT } from "./runtime.ts";
+import type { Architecture } from "./tree.ts";
 
 interface Component {
   readonly "bom-ref": string;
@@ -37,18 +37,24 @@ function cpeOf({ name, version }: Component): string | undefined {
   return `cpe:2.3:a:nodejs:node.js:${version}:*:*:*:*:*:*:*`;
 }
 
-/** Lists Node.js, the packages installed in `tree`, and the libraries in the console's bundle. */
-export function sbomOf(tree: string, timestamp?: Date): string {
+function lockedIn(project: string): Sbom {
   const flags = ["--sbom-format=cyclonedx", "--sbom-type=application", "--loglevel=error"];
-  const text = output("npm", ["sbom", "--package-lock-only", "--include=dev", ...flags]);
-  const locked = JSON.parse(text) as Sbom;
+  const words = ["sbom", "--package-lock-only", "--include=dev", ...flags];
+  return JSON.parse(output("npm", words, project)) as Sbom;
+}
+
+/** Lists Node.js, the packages installed in `tree`, and the libraries in the console's bundle. */
+export function sbomOf(tree: string, arch: Architecture, timestamp?: Date): string {
+  const locked = lockedIn(ROOT);
+  const runtimes = lockedIn(RUNTIME_PROJECT).components.filter(
+    ({ name }) => name === `node-linux-${arch}`,
+  );
   const installed = installedIn(tree);
-  // The runtime workspace has no code: it exists only to install Node.js.
-  installed.delete(RUNTIME_WORKSPACE);
   // The build copies each bundled library's license, so those files identify the libraries.
   const assets = readdirSync(join(tree, "dist", "console-assets"));
   const components = locked.components
     .filter((it) => installed.has(it["bom-ref"]) || assets.includes(`LICENSE.${it.name}`))
+    .concat(runtimes)
     .map((it) => ({
       ...it,
       cpe: cpeOf(it),
@@ -60,13 +66,12 @@ export function sbomOf(tree: string, timestamp?: Date): string {
   // npm names the product after the checkout's directory.
   const product = { ...locked.metadata.component, name: "holdfast" };
   const shipped = new Set([product, ...components].map((it) => it["bom-ref"]));
-  const runtimes = locked.dependencies.find(({ ref }) => ref === RUNTIME_WORKSPACE)?.dependsOn;
   const dependencies = locked.dependencies
     .filter(({ ref }) => shipped.has(ref))
     .map(({ ref, dependsOn }) => ({
       ref,
       dependsOn: dependsOn
-        .flatMap((it) => (it === RUNTIME_WORKSPACE ? (runtimes ?? []) : it))
+        .concat(ref === product["bom-ref"] ? runtimes.map((it) => it["bom-ref"]) : [])
         .filter((it) => shipped.has(it)),
     }));
   // npm's random serial number, its version and the time would differ between builds of a commit.

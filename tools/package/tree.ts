@@ -2,9 +2,20 @@
  * The installed tree that archives, Debian packages and the container image all hold: the npm
  * package, its locked dependencies for one architecture, and Node.js.
  */
-import { cpSync, globSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import {
+  cpSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { basename, join } from "node:path";
-import { output, ROOT } from "./command.ts";
+import { output, PackagingError, ROOT } from "./command.ts";
+import { adaptNode } from "./executable/adapt-node.ts";
+import { installFor, pinnedRuntime } from "./runtime.ts";
 
 export const ARCHITECTURES = ["x64", "arm64"] as const;
 export type Architecture = (typeof ARCHITECTURES)[number];
@@ -34,34 +45,23 @@ export function packForNpm(source: string, directory: string, work: string): str
 export function installTree(npmPackage: string, tree: string, arch: Architecture): void {
   mkdirSync(tree, { recursive: true });
   output("tar", ["-xzf", npmPackage, "--strip-components=1", "--no-same-owner", "-C", tree]);
-  for (const path of ["package-lock.json", "tools/runtime/package.json"]) {
-    cpSync(join(ROOT, path), join(tree, path));
-  }
-  // Every native addon comes prebuilt, so no install script has to run.
-  const flags = ["--omit=dev", "--include=optional", "--ignore-scripts", "--no-bin-links"];
-  flags.push("--os=linux", `--cpu=${arch}`, "--libc=glibc");
-  flags.push("--prefer-offline", "--no-audit", "--no-fund", "--loglevel=error");
-  output("npm", ["ci", "--prefix", tree, ...flags], tree);
+  cpSync(join(ROOT, "package-lock.json"), join(tree, "package-lock.json"));
+  installFor(arch, tree);
 }
 
-/** Moves Node.js to runtime/, adds the links, and removes what only npm needed. */
+/** Adds Node.js in runtime/ and the links, and removes what only npm needed. */
 export function finishTree(tree: string, arch: Architecture): void {
-  const node = join("node_modules", `node-linux-${arch}`);
+  const runtime = pinnedRuntime(arch);
+  const node = adaptNode(readFileSync(join(runtime, "bin", "node")), arch);
   mkdirSync(join(tree, "runtime", "bin"), { recursive: true });
-  for (const path of ["bin/node", "LICENSE"]) {
-    renameSync(join(tree, node, path), join(tree, "runtime", path));
-  }
+  writeFileSync(join(tree, "runtime", "bin", "node"), node, { mode: 0o755 });
+  writeFileSync(join(tree, "runtime", "LICENSE"), readFileSync(join(runtime, "LICENSE")));
   for (const name of LINKS) symlinkSync("holdfast", join(tree, "bin", name));
   const unused = [
-    node,
-    "node_modules/holdfast-runtime",
     "node_modules/.package-lock.json",
     "package-lock.json",
-    "tools",
-    "bin/install-runtime.mjs",
     ...foreignAddons(tree, arch),
-    // Copies for bundlers, which are over half of these packages. Node.js loads build/src.
-    ...globSync("node_modules/@opentelemetry/*/build/{esm,esnext}", { cwd: tree }),
+    ...tracingExtras(tree),
   ];
   for (const path of unused) rmSync(join(tree, path), { recursive: true });
 }
@@ -85,4 +85,12 @@ function foreignAddons(tree: string, arch: Architecture): string[] {
     return path.includes("musl") || abi !== process.versions.modules;
   });
   return [...variants, ...platforms];
+}
+
+/** OpenTelemetry's source maps and types, which are over half of its packages. */
+function tracingExtras(tree: string): string[] {
+  const pattern = "node_modules/@opentelemetry/*/dist/**/*.{map,d.cts,d.mts}";
+  const paths = globSync(pattern, { cwd: tree });
+  if (paths.length > 0) return paths;
+  throw new PackagingError(`no file matches ${pattern}; update ${import.meta.filename}`);
 }

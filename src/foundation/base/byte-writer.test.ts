@@ -185,9 +185,10 @@ test("ByteWriter.take: any sizes in turn → later writes change nothing, and li
     writer.byte(at);
     return writer.take();
   });
+  const poolBytes = Buffer.allocUnsafe(1).buffer.byteLength;
   for (const [at, bytes] of taken.entries()) {
     assert.ok(bytes.equals(Buffer.alloc(sizes[at] + 1, at)));
-    assert.ok(bytes.buffer.byteLength <= Math.max(Buffer.poolSize, 1.15 * bytes.length));
+    assert.ok(bytes.buffer.byteLength <= Math.max(poolBytes, 1.15 * bytes.length));
   }
 });
 

@@ -35,8 +35,7 @@ describe("single executables", { skip: process.platform !== "linux" && "needs Li
 
   before(async () => {
     const arch = process.arch as Architecture;
-    const runtime = join(ROOT, "node_modules", `node-linux-${arch}`);
-    const places = { tree: ROOT, runtime, work: temporaryDirectory("work"), outputDirectory: bin };
+    const places = { tree: ROOT, work: temporaryDirectory("work"), outputDirectory: bin };
     await buildExecutables({ ...places, arch, etcdVersion: "3.5.99" });
     chmodSync(bin, 0o755);
     renameSync(join(bin, "etcdutl"), join(bin, "renamed"));
@@ -46,6 +45,15 @@ describe("single executables", { skip: process.platform !== "linux" && "needs Li
     assert.match(await output("etcd", "--version"), /^etcd Version: 3\.5\.99\n/);
     assert.equal(await output("etcdctl", "version"), "etcdctl version: 3.5.99\nAPI version: 3.5\n");
     assert.equal(await output("renamed", "version"), "etcdutl version: 3.5.99\nAPI version: 3.5\n");
+  });
+
+  test("executables: keep the hardening of Node.js, and need no libatomic", async () => {
+    const { stdout, stderr } = await run("readelf", ["-W", "-l", "-d", join(bin, "etcd")]);
+    assert.equal(stderr, "");
+    assert.match(stdout, /GNU_RELRO/);
+    assert.match(stdout, /GNU_STACK .* RW  /);
+    assert.match(stdout, /Flags: NOW PIE/);
+    assert.doesNotMatch(stdout, / RWE |libatomic/);
   });
 
   test("executables: after strip → still run", async () => {

@@ -3,9 +3,10 @@ import { cpSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:f
 import { basename, join } from "node:path";
 import { build } from "esbuild";
 import { output, PackagingError } from "../command.ts";
+import { pinnedRuntime } from "../runtime.ts";
 import type { Architecture } from "../tree.ts";
+import { adaptNode } from "./adapt-node.ts";
 import { ADDONS } from "./addons.ts";
-import { inject } from "./elf.ts";
 import { bundleLibraries } from "./libraries.ts";
 import type { Settings } from "./start.ts";
 
@@ -14,8 +15,6 @@ const VERB_OF = { etcd: undefined, etcdctl: "ctl", etcdutl: "utl" };
 export interface ExecutableOptions {
   /** An installed tree, or a built checkout. */
   readonly tree: string;
-  /** The directory of a Node.js for `arch`, of the version that runs this. */
-  readonly runtime: string;
   readonly arch: Architecture;
   /** The version of etcd that the executables report and behave as. */
   readonly etcdVersion: string;
@@ -53,12 +52,15 @@ function assetsOf({ tree, arch, work }: ExecutableOptions): Record<string, strin
 
 /** Writes etcd, etcdctl, etcdutl and their licenses. Throws PackagingError. */
 export async function buildExecutables(options: ExecutableOptions): Promise<void> {
-  const { tree, runtime, arch, work, outputDirectory } = options;
+  const { tree, arch, work, outputDirectory } = options;
+  const runtime = pinnedRuntime(arch);
+  // The blob's format is that of one release of Node.js, whatever its architecture.
+  const blobWriter = join(pinnedRuntime(process.arch as Architecture), "bin", "node");
   const filter = (path: string): boolean => basename(path) !== "compiled";
   cpSync(join(tree, "dist", "program"), work, { recursive: true, filter });
   const { packages, notices } = await bundleLibraries(tree, work);
   const node = join(runtime, "bin", "node");
-  if (process.platform === "linux" && arch === process.arch) {
+  if (arch === process.arch) {
     output(node, ["--random-seed=1", "compile.js"], work);
   }
   await build({
@@ -80,8 +82,8 @@ export async function buildExecutables(options: ExecutableOptions): Promise<void
   for (const [name, verb] of Object.entries(VERB_OF)) {
     const settings: Settings = { verb, environment, packages };
     writeFileSync(join(work, "settings.json"), JSON.stringify(settings));
-    output(process.execPath, ["--experimental-sea-config", "sea.json"], work);
-    const bytes = inject(readFileSync(node), readFileSync(join(work, "blob")), arch);
+    output(blobWriter, ["--experimental-sea-config", "sea.json"], work);
+    const bytes = adaptNode(readFileSync(node), arch, readFileSync(join(work, "blob")));
     writeFileSync(join(outputDirectory, name), bytes, { mode: 0o755 });
   }
   const licenses = [join(runtime, "LICENSE"), ...globSync(`${tree}/dist/console-assets/LICENSE.*`)];

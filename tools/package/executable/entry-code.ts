@@ -8,7 +8,7 @@
 import type { Architecture } from "../tree.ts";
 import { MEMORY_FILE_COUNT, MEMORY_FILE_NAME } from "./addons.ts";
 
-function word(value: number): Buffer {
+export function word(value: number): Buffer {
   const bytes = Buffer.alloc(4);
   bytes.writeInt32LE(value | 0);
   return bytes;

@@ -48,7 +48,7 @@ export async function bundleLibraries(
       bundle: true,
       platform: "node",
       target: "node26",
-      // Without esbuild's own condition "module": an installed tree lacks the copies for bundlers.
+      // Resolve as Node.js does, without esbuild's own condition "module".
       conditions: [],
       external: ["addon:*", "bun:ffi"],
       plugins: [resolver(name, names)],
