@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { ROOT, run, temporaryDirectory } from "./process.ts";
 
 const PROJECT = join(ROOT, "bench/one-failure/programs/pom.xml");
-const COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies";
+const COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies";
 
 /** A new directory with the JAR files of jetcd and its dependencies. */
 export async function jetcdDirectory(): Promise<string> {

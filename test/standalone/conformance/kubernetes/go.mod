@@ -1,6 +1,6 @@
 module holdfast.test/kubernetes
 
-go 1.26.0
+go 1.27.0
 
 // Only their tests are used, so `go mod tidy` would drop these. To change a version, edit it here
 // and run the suite once with GOFLAGS=-mod=mod.
