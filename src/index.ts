@@ -6,6 +6,8 @@
  *     const client = await member.connect(); // or any etcd client, at member.clientUrls
  *     await member.close();
  */
+import "#host/require-node";
+
 export {
   type EmbeddedMember,
   type RunningMember,

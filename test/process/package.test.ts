@@ -3,12 +3,19 @@
  * embedded by a small program that is type-checked against what was installed.
  */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { SKIP_UNLESS_LONG } from "../support/harness/long-suite.ts";
-import { ROOT, run, temporaryDirectory } from "../support/harness/process.ts";
+import { freePort } from "../support/harness/ports.ts";
+import {
+  Background,
+  poll,
+  probe,
+  ROOT,
+  run,
+  temporaryDirectory,
+} from "../support/harness/process.ts";
 
 const EMBEDDING = `
 import { startMember } from "holdfast";
@@ -57,14 +64,6 @@ const OPTIONS = {
   files: ["embed.ts", "client.ts"],
 };
 
-/** The directory of a Node.js on PATH that is too old to run the command. */
-const OLD_NODE = (process.env.PATH ?? "")
-  .split(":")
-  .find((directory) =>
-    /^v2[0-3]\./.test(String(spawnSync(join(directory, "node"), ["-v"]).stdout)),
-  );
-const skipOldNode = OLD_NODE === undefined && "there is no Node.js 20 to 23 on PATH";
-
 /** Large values and the reads of a store of over 64 MiB take paths of their own. */
 const SERVING = `
 import { startMember } from "holdfast";
@@ -86,42 +85,40 @@ await serve(async (kv) => {
   await Promise.all(Array.from({ length: 20 }, (_, at) => kv.put("s" + at, Buffer.alloc(2_000))));
   for (let at = 0; at < 50; at += 1) await kv.put("l" + at, Buffer.alloc(1_400_000));
 });
-await serve(async (kv) => console.log(process.version, String((await kv.get("k")).kvs[0].value)));
+await serve(async (kv) => console.log(String((await kv.get("k")).kvs[0].value)));
 `;
 
-/** Installs `source` with the old Node.js, then uses the command and the library with it. */
-async function assertServesOnOldNode(source: string): Promise<void> {
-  const cwd = temporaryDirectory("old-node");
-  const options = { cwd, env: { PATH: `${OLD_NODE}:/usr/bin:/bin` }, deadlineMs: 500_000 };
+const NPM_FLAGS = ["--no-audit", "--no-fund", "--loglevel=error", "--prefer-offline"];
+
+/** Installs with these arguments of npm, then uses the command and the library. */
+async function assertInstallsAndServes(...words: string[]): Promise<void> {
+  const cwd = temporaryDirectory("installed");
+  const options = { cwd, deadlineMs: 500_000 };
   writeFileSync(join(cwd, "package.json"), '{ "name": "app", "private": true }');
   writeFileSync(join(cwd, "serve.mjs"), SERVING);
-  const flags = ["--no-audit", "--no-fund", "--loglevel=error", "--prefer-offline"];
-  const installed = await run("npm", ["install", ...flags, source], options);
+  const installed = await run("npm", ["install", ...NPM_FLAGS, ...words], options);
   assert.equal(installed.code, 0, installed.stderr);
-  assert.ok(
-    !existsSync(join(cwd, "node_modules", ".bin", "node")),
-    "the project keeps its Node.js",
-  );
-  const command = await run(join(cwd, "node_modules", ".bin", "holdfast"), ["--version"], options);
-  assert.match(command.stdout, /^Go Version: none \(Node\.js v24\./m, command.stderr);
-  const library = await run("node", ["serve.mjs"], options);
-  assert.match(library.stdout, /^v2[0-3]\.\S+ v\n$/, library.stderr);
+  const url = `http://127.0.0.1:${await freePort()}`;
+  const server = new Background(join(cwd, "node_modules", ".bin", "holdfast"), [
+    `--data-dir=${join(cwd, "member")}`,
+    `--listen-client-urls=${url}`,
+    `--advertise-client-urls=${url}`,
+    `--listen-peer-urls=http://127.0.0.1:${await freePort()}`,
+  ]);
+  try {
+    await poll("the command serves", async () => (await probe(`${url}/health`))?.status === 200);
+  } finally {
+    await server.end("SIGKILL");
+  }
+  const library = await run(process.execPath, ["serve.mjs"], options);
+  assert.equal(library.stdout, "v\n", library.stderr);
 }
 
-test("package: the installed runtime is that of the lock file, on x64 and arm64", () => {
-  const script = readFileSync(join(ROOT, "bin", "install-runtime.mjs"), "utf8");
-  const { packages } = JSON.parse(readFileSync(join(ROOT, "package-lock.json"), "utf8"));
-  for (const arch of ["x64", "arm64"]) {
-    const { version } = packages[`node_modules/node-linux-${arch}`];
-    assert.ok(script.includes(`RUNTIME_VERSION = "${version}"`), arch);
-  }
-});
-
-test("package: installed from git under an old Node.js → command and library work", {
-  skip: skipOldNode || SKIP_UNLESS_LONG,
+test("package: installed from git → command and library work", {
+  skip: SKIP_UNLESS_LONG,
 }, async () => {
   const head = await run("git", ["rev-parse", "HEAD"], { cwd: ROOT });
-  await assertServesOnOldNode(`git+file://${ROOT}#${head.stdout.trim()}`);
+  await assertInstallsAndServes(`git+file://${ROOT}#${head.stdout.trim()}`);
 });
 
 describe("package", () => {
@@ -145,8 +142,7 @@ describe("package", () => {
       join(app, "package.json"),
       '{ "name": "app", "private": true, "type": "module" }',
     );
-    const flags = ["--no-audit", "--no-fund", "--loglevel=error", "--prefer-offline"];
-    const installed = await run("npm", ["install", ...flags, join(folder, archive)], {
+    const installed = await run("npm", ["install", ...NPM_FLAGS, join(folder, archive)], {
       cwd: app,
       env,
       deadlineMs: 180_000,
@@ -196,11 +192,28 @@ describe("package", () => {
     }
   });
 
-  test("package: installed under an old Node.js → command and library work", {
-    skip: skipOldNode,
-  }, async () => {
+  test("package: installed without install scripts → command and library work", async () => {
     const archive = readdirSync(folder).find((name) => name.endsWith(".tgz")) ?? "";
-    await assertServesOnOldNode(join(folder, archive));
+    await assertInstallsAndServes("--ignore-scripts", join(folder, archive));
+  });
+
+  test("package: installed with install scripts → the command is compiled", () => {
+    const compiled = join(folder, "app", "node_modules", "holdfast", "dist", "program", "compiled");
+    assert.ok(readdirSync(compiled).some((name) => name.startsWith("server.")));
+  });
+
+  test("package: imported under a Node.js that is older than `engines` → one sentence", async () => {
+    const { engines } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+    for (const name of ["holdfast", "holdfast/client"]) {
+      const code = `Object.defineProperty(process.versions, "node", { value: "26.9.0" });
+        import("${name}").catch((error) => console.log(error.message));`;
+      const { stdout } = await run(process.execPath, ["-e", code], { cwd: join(folder, "app") });
+      const oldest = engines.node.replace(">=", "");
+      assert.equal(
+        stdout,
+        `Holdfast needs Node.js ${oldest} or newer, but this is Node.js 26.9.0\n`,
+      );
+    }
   });
 
   test("package: npx holdfast --version → the version, as etcd prints it", async () => {

@@ -1,3 +1,5 @@
+import "#host/require-node";
+
 export {
   Client,
   type ClientOptions,

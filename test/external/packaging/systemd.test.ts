@@ -106,7 +106,7 @@ describe("install.md under systemd", { skip }, () => {
         assert.notEqual((await host.attempt("command -v node npm")).code, 0);
         const section = host === hosts[2] ? "Archive" : "Debian package";
         for (const commands of commandsOf(section)) await host.sh(`cd /mnt/release\n${commands}`);
-        assert.match(await host.sh("holdfast --version"), /Node\.js v24/);
+        assert.match(await host.sh("holdfast --version"), /Node\.js v26/);
         assert.equal(await property(host, "ActiveState"), "inactive");
         assert.equal(await property(host, "UnitFileState"), "disabled");
         await host.sh(`for unit in holdfast holdfast-subnet holdfast-guard@job; do

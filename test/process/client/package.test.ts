@@ -3,7 +3,6 @@
  * The long suite adds the other package managers, test runners and runtimes.
  */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -51,11 +50,6 @@ const member = await startMember({ dataDirectory: "data" });
 console.log(await (await member.connect()).kv.increment("n"));
 await member.close();
 `;
-
-const NODE_20 = (process.env.PATH ?? "")
-  .split(":")
-  .map((directory) => join(directory, "node"))
-  .find((node) => spawnSync(node, ["--version"], { encoding: "utf8" }).stdout?.startsWith("v20."));
 
 /** Uses the package that its argument specifies, and prints the globals that have changed. */
 const COMPARE_GLOBALS = `
@@ -204,12 +198,9 @@ for (const name of ["holdfast-client", "holdfast/client"]) {
       }
     });
 
-    test("Node.js 20: the library and `using` work, and no global changes", {
-      skip: NODE_20 === undefined && "there is no Node.js 20 on PATH",
-    }, async () => {
+    test("the library and `using` work, and no global changes", async () => {
       writeFileSync(join(project, "globals.mts"), COMPARE_GLOBALS);
-      await succeeds(project, ESBUILD, ["globals.mts", "--target=node20", "--outfile=globals.mjs"]);
-      const printed = await succeeds(project, NODE_20!, ["globals.mjs", name]);
+      const printed = await succeeds(project, process.execPath, ["globals.mts", name]);
       assert.equal(printed, `${RESULT}\nthe client is closing\n[]`);
     });
 
