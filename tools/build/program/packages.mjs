@@ -17,6 +17,21 @@ export const specifierOf = (name) => SUBMODULES.get(name) ?? name;
 /** Opens the function that each file of the program holds. */
 export const FUNCTION_START = "(function (exports, require, module, __filename, __dirname) {";
 
+/** @satisfies {import("esbuild").BuildOptions} The options that make such a file of a package. */
+export const AS_FUNCTION = {
+  bundle: true,
+  platform: "node",
+  target: "node26",
+  // The loader has only `require`.
+  supported: { "dynamic-import": false },
+  banner: { js: FUNCTION_START },
+  footer: { js: "})" },
+  // Also drops the comments that name each module's path on the build machine.
+  minifyWhitespace: true,
+  lineLimit: 200,
+  logLevel: "error",
+};
+
 export const fileOf = (name) => `package-${name.replace(/^@.*\//, "")}.code.js`;
 
 /** The file for each package, by the specifier that imports it. */
@@ -56,17 +71,10 @@ export async function bundlePackages(directory) {
     const { metafile } = await build({
       stdin: { contents: `module.exports = require("${name}")`, resolveDir: import.meta.dirname },
       outfile: join(directory, file),
-      bundle: true,
-      platform: "node",
-      target: "node26",
+      ...AS_FUNCTION,
       external: ["*.node", "bun:ffi"],
       plugins: [withoutMessagePackAddon],
       banner: { js: FUNCTION_START + relocation },
-      footer: { js: "})" },
-      // Also drops the comments that name each module's path on the build machine.
-      minifyWhitespace: true,
-      lineLimit: 200,
-      logLevel: "error",
       metafile: true,
     });
     inputs.push(...Object.keys(metafile.inputs));

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { build, type Plugin } from "esbuild";
-import { FUNCTION_START, fileOf, noticesOf, specifierOf } from "../../build/program/packages.mjs";
+import { AS_FUNCTION, fileOf, noticesOf, specifierOf } from "../../build/program/packages.mjs";
 
 /** What replaces the modules with which a package searches the file system for its addon. */
 function substitutesIn(name: string): [RegExp, string][] {
@@ -45,18 +45,11 @@ export async function bundleLibraries(
       stdin: { contents: `module.exports = require("${specifierOf(name)}")`, resolveDir: tree },
       absWorkingDir: tree,
       outfile: join(directory, fileOf(name)),
-      bundle: true,
-      platform: "node",
-      target: "node26",
+      ...AS_FUNCTION,
       // Resolve as Node.js does, without esbuild's own condition "module".
       conditions: [],
       external: ["addon:*", "bun:ffi"],
       plugins: [resolver(name, names)],
-      banner: { js: FUNCTION_START },
-      footer: { js: "})" },
-      minifyWhitespace: true,
-      lineLimit: 200,
-      logLevel: "error",
       metafile: true,
     });
     inputs.push(...Object.keys(metafile.inputs).map((path) => join(tree, path)));
