@@ -3,9 +3,6 @@
   <groupId>test.holdfast</groupId>
   <artifactId>one-failure</artifactId>
   <version>0</version>
-  <prerequisites>
-    <maven>3.10</maven>
-  </prerequisites>
   <properties>
     <maven.compiler.release>25</maven.compiler.release>
   </properties>
