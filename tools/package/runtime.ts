@@ -14,7 +14,7 @@ import type { Architecture } from "./tree.ts";
 
 export const RUNTIME_PROJECT = join(ROOT, "tools", "runtime");
 
-/** Returns the directory of the pinned Node.js as it was published, and installs it if necessary. */
+/** Returns the directory of the pinned Node.js as it was published. Installs it if necessary. */
 export function pinnedRuntime(arch: Architecture): string {
   const name = `node-linux-${arch}`;
   const { optionalDependencies } = JSON.parse(

@@ -3,10 +3,10 @@
  * single executable application. postject and `node --build-sea` rewrite the whole file, and cannot
  * add code.
  *
- * One segment is appended. It holds the code of compare-exchange.ts and entry-code.ts, Node.js's own
- * notes, and the blob as the note that Node.js documents. Its program header takes the place that
- * the notes have left. All other program headers stay, and with them the hardening. `strip` rebuilds
- * a file from its sections, so each addition is a section too.
+ * One segment is appended. It holds the code of compare-exchange.ts and entry-code.ts, the notes of
+ * Node.js, and the blob as the note that Node.js documents. Its program header takes the place that
+ * the notes have left. All other program headers stay, and with them the hardening. `strip`
+ * rebuilds a file from its sections, so each addition is a section too.
  */
 import { PackagingError } from "../command.ts";
 import type { Architecture } from "../tree.ts";
@@ -40,7 +40,7 @@ const NOTE_NAME = "NODE_SEA_BLOB\0";
 /** The largest page size of the supported systems. */
 const PAGE_BYTES = 65_536;
 
-/** Offsets in a symbol, a needed library (Verneed), a needed version (Vernaux) and a dynamic entry. */
+/** Offsets in a symbol, a needed library (Verneed), its version (Vernaux) and a dynamic entry. */
 const ST = { other: 5, shndx: 6, value: 8, bytes: 24 };
 const VN = { cnt: 2, file: 4, aux: 8, next: 12 };
 const VNA = { other: 6, name: 8 };
@@ -105,7 +105,7 @@ function headerOf(file: Buffer, type: number): Buffer {
   return header;
 }
 
-/** The program headers are followed by the interpreter's path and the notes, and both make room. */
+/** The program headers are followed by the interpreter's path and the notes, and both must move. */
 function addSegment(file: Buffer, segment: Extent, notes: Extent): void {
   const [table, path, ownNotes] = [PT.PHDR, PT.INTERP, PT.NOTE].map((type) =>
     extentOf(headerOf(file, type)),
@@ -114,7 +114,7 @@ function addSegment(file: Buffer, segment: Extent, notes: Extent): void {
     path.offset === table.offset + table.size &&
       ownNotes.offset === roundUp(path.offset + path.size, 4) &&
       ownNotes.size >= PROGRAM_HEADER_BYTES,
-    "no room for a program header",
+    "no space for a program header",
   );
   const movedPath = {
     offset: path.offset + PROGRAM_HEADER_BYTES,

@@ -2,7 +2,7 @@
  * The one function that Node.js takes from libatomic, which minimal systems lack and a single
  * executable cannot bring as a file:
  *
- *     bool __atomic_compare_exchange(size_t size, void *target, void *expected, void *desired, int, int)
+ *     bool __atomic_compare_exchange(size_t size, void *at, void *expected, void *desired, ...)
  *
  * V8 calls it only for the 8-byte heads of its free lists. Any other size traps.
  */

@@ -1,4 +1,4 @@
-/** Reads and edits a little-endian ELF64 file. The names of fields and constants are those of elf(5). */
+/** Reads and edits a little-endian ELF64 file. Fields and constants are named as in elf(5). */
 
 /** Offsets in the file header, a program header and a section header. */
 export const E = { entry: 24, phoff: 32, shoff: 40, phnum: 56, shnum: 60, shstrndx: 62 };
