@@ -13,6 +13,8 @@ import {
   HostError,
   type HostLogger,
   openLog,
+  freeYoungBuffers,
+  youngMemory,
   openProcessMemory,
   handleHangup,
   systemTimers,
@@ -94,6 +96,7 @@ function logStart(config: ServerConfig, logger: Logger): void {
 
 function tune(logger: Logger): void {
   tuneRuntime();
+  freeYoungBuffers(youngMemory, systemTimers);
   if (IS_LINUX) trimRegularly(openProcessMemory(logger), systemTimers);
 }
 

@@ -6,6 +6,7 @@ import { errorText } from "#base";
 import type { Logger, ProcessMemory } from "#io";
 import { IS_LINUX } from "#native";
 import { call } from "../system/libc.ts";
+import type { YoungMemory } from "./free-young-buffers.ts";
 import type { TrimmableMemory } from "./trim-memory.ts";
 
 const STATUS = "/proc/self/status";
@@ -20,9 +21,10 @@ const USED = /^(?:RssAnon|VmPTE):\s+(\d+) kB$/gm;
  * process has run out of file descriptors.
  */
 let status: { readonly descriptor: number; readonly buffer: Buffer } | undefined;
-type Collector = (options?: typeof SHRINKING) => void;
+type Collector = (options?: typeof SHRINKING | typeof MINOR) => void;
 /** Options for a much slower garbage collection that also frees V8's empty heap pages. */
 const SHRINKING = { type: "major", execution: "sync", flavor: "last-resort" };
+const MINOR = { type: "minor" };
 let collectGarbage: Collector | undefined;
 
 export function openProcessMemory(logger: Logger): ProcessMemory & TrimmableMemory {
@@ -55,6 +57,11 @@ export function openProcessMemory(logger: Logger): ProcessMemory & TrimmableMemo
   };
   return { usedBytes, reclaim, trim };
 }
+
+export const youngMemory: YoungMemory = {
+  bufferBytes: () => getHeapStatistics().external_memory,
+  collectYoung: () => (collectGarbage ??= exposeCollector())(MINOR),
+};
 
 function usedBytes(): number {
   let bytes = 0;

@@ -1,13 +1,29 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
+import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { RUNTIME_FLAGS } from "./runtime-flags.ts";
 
 // V8 only prints a warning for an unknown flag that is set at run time. On the command line, it is
 // an error.
-test("RUNTIME_FLAGS: V8 accepts every flag", () => {
-  const { status, stderr } = spawnSync(process.execPath, [...RUNTIME_FLAGS, "-e", "0"]);
-  assert.equal(status, 0, String(stderr));
+test("V8 flags: the runtime has each one that the sources or the launcher set", () => {
+  const root = `${import.meta.dirname}/../../../..`;
+  const texts = globSync(["src/**/*.ts", "tools/build/program/*.cjs"], { cwd: root })
+    .concat("bin/holdfast")
+    .map((path) => readFileSync(`${root}/${path}`, "utf8"));
+  const literals = texts.flatMap((text) =>
+    [...text.matchAll(/(?:setFlagsFromString\(|tuning=)"(--.*?)"/g)].flatMap(([, flags]) =>
+      flags.split(" "),
+    ),
+  );
+  assert.ok(literals.includes("--expose-gc") && literals.includes("--max-semi-space-size=8"));
+  const { status, stderr } = spawnSync(process.execPath, [
+    ...RUNTIME_FLAGS,
+    ...literals,
+    "-e",
+    "0",
+  ]);
+  assert.deepEqual([status, String(stderr)], [0, ""]);
 });
 
 // Regression: the writer thread asked for a small young generation and got the main thread's.
@@ -20,19 +36,4 @@ test("enableWorkerHeapLimits: a worker's resourceLimits override --max-semi-spac
   const limitWith = (...flags: string[]): number =>
     Number(spawnSync(process.execPath, [...flags, "-e", code]).stdout);
   assert.equal(limitWith("--max-semi-space-size=8", "--min-semi-space-size=4") / limitWith(), 1);
-});
-
-const skip = !process.versions.node.startsWith("24.") && "only Node.js 24 has the flag";
-
-test("RUNTIME_FLAGS: buffers that die young → freed before they reach 32 MB", { skip }, () => {
-  const code = `for (const flag of ${JSON.stringify(RUNTIME_FLAGS)}) v8.setFlagsFromString(flag);
-    v8.setFlagsFromString("--no-concurrent-array-buffer-sweeping");
-    let peak = 0;
-    for (let at = 0; at < 1000; at += 1) {
-      Buffer.allocUnsafeSlow(100_000);
-      peak = Math.max(peak, process.memoryUsage().arrayBuffers);
-    }
-    process.stdout.write(String(peak));`;
-  const peak = Number(spawnSync(process.execPath, ["-e", code]).stdout);
-  assert.ok(peak > 0 && peak < 32e6, `${peak} bytes`);
 });

@@ -26,16 +26,7 @@ const COLLECT_LESS = [
   "--heap-growing-percent=25",
 ];
 
-/**
- * Makes V8 start a minor GC after about 8 MB of new buffers instead of 128 MB, so that dead buffers
- * are freed before they trigger a major GC. The flag has no other effect once the heap exists.
- * Node.js 26 lacks the flag, and would print a warning.
- */
-const FREE_BUFFERS_EARLY = process.versions.node.startsWith("24.")
-  ? ["--scavenger-max-new-space-capacity-mb=2"]
-  : [];
-
-export const RUNTIME_FLAGS = [...COMPILE_LESS, ...COLLECT_LESS, ...FREE_BUFFERS_EARLY];
+export const RUNTIME_FLAGS = [...COMPILE_LESS, ...COLLECT_LESS];
 
 /** Sets the V8 flags, for all threads of the process. Called once the member serves clients. */
 export function tuneRuntime(): void {
