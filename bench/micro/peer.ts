@@ -75,7 +75,7 @@ async function open(id: bigint, onMessage: (message: Message) => void) {
     entropy: systemEntropy,
     logger: quiet,
     serverVersion: "3.7.1",
-    holdfastVersion: "0.1.0",
+    holdfastVersion: "0.8.0",
     peerUrls: [url],
     electionTimeoutMs: 1000,
   });

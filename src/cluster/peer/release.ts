@@ -1,10 +1,10 @@
-/** Which release a peer runs, and the limit on version skew between members. */
+/** Which release a peer runs, and the oldest release that this one works beside. */
 import type { HttpHeaders } from "#io";
 import type { PeerRelease } from "#peer-api";
-import { HEADER, parseVersion } from "./versions.ts";
+import { compareVersions, HEADER, parseVersion } from "./versions.ts";
 
-/** Members of one cluster may be this many minor releases apart. */
-const MINOR_SKEW_MAX = 2;
+/** The oldest release that this one works beside. Each release states it anew. */
+const OLDEST_PEER = [0, 8, 0] as const;
 
 /** Reads a peer's release from the headers of its stream request, or of its accepting response. */
 export function releaseOf(headers: HttpHeaders): PeerRelease {
@@ -16,17 +16,18 @@ export function releaseOf(headers: HttpHeaders): PeerRelease {
 }
 
 /**
- * Returns an error message if the peer's Holdfast release is too far from ours to exchange Raft
- * messages, else undefined. etcd peers are checked in versions.ts. A peer on a later major release
- * decides for itself whether to accept us. Note that release 0.2.0 reports itself as 0.1.0.
+ * Returns an error message if the peer's Holdfast release is too old to exchange Raft messages with,
+ * else undefined. A later release decides for itself whether to accept us. etcd peers are checked in
+ * versions.ts.
  */
 export function skewError(ownVersion: string, headers: HttpHeaders): string | undefined {
   const version = headers[HEADER.holdfastVersion] ?? "";
-  const [ours, theirs] = [parseVersion(ownVersion), parseVersion(version)];
-  if (ours === undefined || theirs === undefined || theirs[0] > ours[0]) return undefined;
-  if (theirs[0] === ours[0] && Math.abs(theirs[1] - ours[1]) <= MINOR_SKEW_MAX) return undefined;
+  const theirs = parseVersion(version);
+  if (theirs === undefined || compareVersions(theirs, OLDEST_PEER) >= 0) return undefined;
+  const oldest = OLDEST_PEER.join(".");
   return (
     `incompatible version: Holdfast ${ownVersion} and ${version} cannot be in one cluster; ` +
-    `upgrade all members by at most ${MINOR_SKEW_MAX} minor releases at a time`
+    `upgrade all members to ${oldest} first, or stop all members and upgrade them together ` +
+    "(docs/operating/upgrade.md)"
   );
 }

@@ -153,7 +153,9 @@ export class StreamReader {
     if (status !== 200) {
       const text = (await readAll(body, FORWARDED_BYTES_MAX, readTimeoutMs)).toString("utf8");
       if (headers[HEADER.duplicate] !== undefined) this.#options.events.onDuplicate();
-      const refusal = new Refusal(statusText(status, text), status === 410);
+      // A release that is too old may refuse us first, with advice that no longer applies.
+      const reason = skewError(holdfastVersion, headers) ?? statusText(status, text);
+      const refusal = new Refusal(reason, status === 410);
       const clusterId = parseId(headers[HEADER.clusterId]);
       refusal.isOfOtherCluster = status === 412 && ![0n, handler.clusterId].includes(clusterId);
       throw refusal;

@@ -100,7 +100,8 @@ export function parseVersion(text: string): readonly [number, number, number] | 
   return match === null ? undefined : [Number(match[1]), Number(match[2]), Number(match[3])];
 }
 
-function compare(a: readonly number[], b: readonly number[]): number {
+/** Negative if `a` is older than `b`. Compares only the parts that `b` has. */
+export function compareVersions(a: readonly number[], b: readonly number[]): number {
   for (let at = 0; at < b.length; at += 1) {
     const difference = (a[at] as number) - (b[at] as number);
     if (difference !== 0) return difference;
@@ -115,7 +116,7 @@ export function areCompatible(headers: HttpHeaders, serverVersion: string): bool
   const ours = parseVersion(serverVersion);
   const ourMin = parseVersion(MIN_CLUSTER_VERSION);
   if (!theirs || !theirMin || !ours || !ourMin) return false;
-  return compare(theirs, ourMin) >= 0 && compare(ours, theirMin) >= 0;
+  return compareVersions(theirs, ourMin) >= 0 && compareVersions(ours, theirMin) >= 0;
 }
 
 /**
@@ -126,9 +127,11 @@ export function supportsStreams(headers: HttpHeaders, serverVersion: string): bo
   const theirs = parseVersion(headers[HEADER.serverVersion] ?? DEFAULT_VERSION);
   const ours = parseVersion(serverVersion);
   if (!theirs || !ours) return false;
-  if (compare(theirs, ours.slice(0, 2)) >= 0) return true;
+  if (compareVersions(theirs, ours.slice(0, 2)) >= 0) return true;
   const minorMax = STREAMS_MINOR_MAX[theirs[0]];
-  return compare(theirs, STREAMS_FROM) >= 0 && minorMax !== undefined && theirs[1] <= minorMax;
+  return (
+    compareVersions(theirs, STREAMS_FROM) >= 0 && minorMax !== undefined && theirs[1] <= minorMax
+  );
 }
 
 /** Parses a hexadecimal ID from a header or path. Returns 0n if it is missing or invalid. */
