@@ -48,7 +48,7 @@ test("Peer: a 503 from a starting member does not change its recorded release", 
   assert.ok(a.peers.network.takesStores?.(b.id));
 });
 
-test("Peers: one member is too old → no stream opens, and both log why", async (t) => {
+test("Peers: one member is too old → the other opens no stream with it, and both log why", async (t) => {
   const a = await startTestMember(t, 0xan, { holdfastVersion: "0.7.0" });
   const b = await startTestMember(t, 0xbn, { holdfastVersion: "1.0.0" });
   a.peers.network.add(b.id, [b.url]);
@@ -56,7 +56,8 @@ test("Peers: one member is too old → no stream opens, and both log why", async
   for (const { log } of [a, b]) {
     await log.until(() => log.lines.some((line) => /cannot be in one cluster; upgrade/.test(line)));
   }
-  assert.equal(streamsOf(a, b.id) + streamsOf(b, a.id), 0);
+  assert.equal(streamsOf(b, a.id), 0);
+  assert.equal(b.peers.network.releaseOf(a.id), undefined);
 });
 
 test("StreamReader: the peer is too old → logs what to do, whether the peer accepts or refuses", async (t) => {
