@@ -17,11 +17,7 @@ import {
   type StartOptions,
   temporaryDirectory,
 } from "../../support/harness/process.ts";
-import {
-  checkOutRelease,
-  type Release,
-  skipWithoutRelease,
-} from "../../support/harness/release.ts";
+import { checkOutRelease, PREVIOUS, skipWithoutRelease } from "../../support/harness/release.ts";
 import { skipSwapWith } from "../../support/harness/swap.ts";
 
 const SERIES = ["3.4", ...BUILT_SERIES] as const;
@@ -125,21 +121,16 @@ test("etcd on a Holdfast directory: renames were interrupted → exits, with or 
   await assertRefused();
 });
 
-const EARLIER: readonly Release[] = ["0.1.0", "0.2.0", "0.3.0"];
-
-for (const release of EARLIER) {
-  test(`etcd on a directory of ${release} that this version opened → exits; ${release} still opens it, and the export works`, {
-    skip: (release !== "0.3.0" && SKIP_UNLESS_LONG) || skip || skipWithoutRelease(release),
-  }, async (t) => {
-    const { serve, utl, assertRefused } = await hostOf(t);
-    const root = checkOutRelease(release);
-    await (await serve("holdfast", { root })).stop();
-    await (await serve("holdfast")).stop();
-    await assertRefused();
-    await (await serve("holdfast", { root })).stop();
-    await assertRefused();
-    // 0.1.0 has no export.
-    await utl(["export-to-etcd"], release === "0.1.0" ? undefined : root);
-    await serve("etcd");
-  });
-}
+test(`etcd on a directory of ${PREVIOUS} that this version opened → exits; ${PREVIOUS} still opens it, and the export works`, {
+  skip: skip || skipWithoutRelease(PREVIOUS),
+}, async (t) => {
+  const { serve, utl, assertRefused } = await hostOf(t);
+  const root = checkOutRelease(PREVIOUS);
+  await (await serve("holdfast", { root })).stop();
+  await (await serve("holdfast")).stop();
+  await assertRefused();
+  await (await serve("holdfast", { root })).stop();
+  await assertRefused();
+  await utl(["export-to-etcd"], root);
+  await serve("etcd");
+});

@@ -15,6 +15,7 @@ import {
   run,
   temporaryDirectory,
 } from "../../support/harness/process.ts";
+import { PREVIOUS, releasedFile, skipWithoutRelease } from "../../support/harness/release.ts";
 import { argumentsOf, type Container, type MountedSecret } from "./pod-command.ts";
 
 const skip =
@@ -82,13 +83,13 @@ test("chart: it renders to the checked-in manifest (else run `npm run chart`)", 
   assert.equal(read(MANIFEST), renderManifest());
 });
 
-test("chart: the StatefulSet's immutable fields are those of 0.2.0", () => {
-  const [released, current] = ["test/external/kubernetes/manifest-0.2.0.yaml", MANIFEST].map(
-    (path) => {
-      const set = specOf<StatefulSet>(read(path), "StatefulSet");
-      return [set.selector, set.serviceName, set.podManagementPolicy, set.volumeClaimTemplates];
-    },
-  );
+test("chart: the StatefulSet's immutable fields are those of the previous release", {
+  skip: skipWithoutRelease(PREVIOUS),
+}, () => {
+  const [released, current] = [releasedFile(PREVIOUS, MANIFEST), read(MANIFEST)].map((text) => {
+    const set = specOf<StatefulSet>(text, "StatefulSet");
+    return [set.selector, set.serviceName, set.podManagementPolicy, set.volumeClaimTemplates];
+  });
   assert.deepEqual(current, released);
 });
 

@@ -1,8 +1,8 @@
 /** Container images made of this machine's files, since the tests pull from no registry. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { globSync, mkdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, statSync, symlinkSync, realpathSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
-import { mainIn, ROOT, temporaryDirectory } from "../../support/harness/process.ts";
+import { holdfastCommand, ROOT, temporaryDirectory } from "../../support/harness/process.ts";
 import { checkOutRelease, type Release } from "../../support/harness/release.ts";
 
 /** Files and directories of this machine, by their path in the image. */
@@ -20,8 +20,8 @@ export function programs(...names: string[]): Files {
 function librariesOf(files: Files): Files {
   // Some Go programs need the dynamic loader although ldd lists nothing. Adding sh includes it.
   const addons = Object.values(files)
-    .filter((source) => source.includes("/node_modules/") && statSync(source).isDirectory())
-    .flatMap((source) => globSync(join(source, "*.node")));
+    .filter((source) => source.includes("/node_modules") && statSync(source).isDirectory())
+    .flatMap((source) => globSync(join(source, "{,@*/*/}*.node")));
   const binaries = ["/bin/sh", ...Object.values(files), ...addons];
   const { stdout } = spawnSync("ldd", binaries, { encoding: "utf8" });
   return Object.fromEntries((stdout.match(/\/\S+(?= \(0x)/g) ?? []).map((path) => [path, path]));
@@ -55,7 +55,7 @@ function runtime(): Files {
   const packages = JSON.parse(output("npm", ["query", ".prod"])) as { path: string }[];
   const paths = packages
     .map(({ path }) => relative(ROOT, path))
-    .filter((path) => /^node_modules\/(?!node(-linux-\w+)?$)(?!.*node_modules)/.test(path));
+    .filter((path) => /^node_modules\/(?!.*node_modules)/.test(path));
   return {
     ...programs("sh", "dirname", "readlink", "sleep"),
     ...Object.fromEntries(paths.map((path) => [`/app/${path}`, join(ROOT, path)])),
@@ -89,10 +89,11 @@ export function forwarder(name: string, address: string, port: number): Files {
 export function releasedImage(tag: string, release: Release): string {
   const sources = checkOutRelease(release);
   const launcher = join(temporaryDirectory("launcher"), "holdfast");
-  const main = join("/app", relative(sources, mainIn(sources)));
-  writeFileSync(launcher, `#!/bin/sh\nexec node ${main} "$@"\n`, { mode: 0o755 });
+  writeFileSync(launcher, `#!/bin/sh\nexec node /app/src/main.ts "$@"\n`, { mode: 0o755 });
   return buildImage(tag, ["holdfast"], {
-    ...runtime(),
+    ...programs("sh", "dirname", "readlink", "sleep"),
+    "/bin/node": realpathSync(holdfastCommand(sources).program),
+    "/app/node_modules": join(sources, "node_modules"),
     "/app/src": join(sources, "src"),
     "/app/package.json": join(sources, "package.json"),
     "/bin/holdfast": launcher,

@@ -4,22 +4,18 @@
  * builds on the last. Long suite only.
  */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
 import { parseAllDocuments } from "yaml";
 import { HOLDFAST_VERSION } from "../../../src/programs/server/config/versions.ts";
 import type { Host } from "../../support/harness/hosts.ts";
 import { commandsUnder } from "../../support/harness/pages.ts";
 import { ROOT } from "../../support/harness/process.ts";
-import { stopsBetween } from "../../support/harness/release.ts";
+import { PREVIOUS, releasedFile } from "../../support/harness/release.ts";
 import { SMALL, startKubernetes } from "./chart-cluster.ts";
 import { builtImage, releasedImage } from "./images.ts";
 import { importImage, whyNoNode } from "./node.ts";
 import { releasedChart } from "./parent-chart.ts";
 
-/** Release 0.2.0, whose manifest calls its image 0.1.0. */
-const RELEASE = { version: "0.2.0", image: "holdfast:0.1.0" } as const;
 const BACKUP_CLAIM = {
   apiVersion: "v1",
   kind: "PersistentVolumeClaim",
@@ -47,9 +43,9 @@ function withCtl(script: string): string {
   return commands.replace(/--cluster-secret-file \S+/, CERTIFICATE_FLAGS);
 }
 
-/** The manifest of 0.2.0, changed to fit on one small node. */
+/** The previous release's manifest, changed to fit on one small node. */
 function releasedManifest(): string {
-  const text = readFileSync(join(import.meta.dirname, "manifest-0.2.0.yaml"), "utf8");
+  const text = releasedFile(PREVIOUS, "deploy/kubernetes/holdfast.yaml");
   const documents = parseAllDocuments(text, { version: "1.1" });
   const set = documents.find((document) => document.get("kind") === "StatefulSet");
   set?.deleteIn(["spec", "template", "spec", "affinity"]);
@@ -84,9 +80,9 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
   let original: string[] = [];
 
   await step(
-    "the manifest of 0.2.0, with every restriction of the Pod Security Standards",
+    "the previous manifest, with every restriction of the Pod Security Standards",
     async () => {
-      await importImage(node, releasedImage(RELEASE.image, RELEASE.version));
+      await importImage(node, releasedImage(`holdfast:${PREVIOUS}`, PREVIOUS));
       await importImage(node, builtImage(`holdfast:${HOLDFAST_VERSION}`));
       await node.sh(`ln -s ${ROOT}/deploy deploy
     kubectl label namespace default pod-security.kubernetes.io/enforce=restricted`);
@@ -101,18 +97,6 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
       assert.equal(original.length, 3);
     },
   );
-
-  for (const stop of stopsBetween(RELEASE.version, "current")) {
-    await step(`its members go through ${stop}, since this release refuses them`, async () => {
-      const image = `holdfast:${stop}-released`;
-      await importImage(node, releasedImage(image, stop));
-      await node.sh(
-        "kubectl apply -f -; kubectl rollout status statefulset/holdfast",
-        releasedManifest().replaceAll(RELEASE.image, image),
-      );
-      await settled(node, 3);
-    });
-  }
 
   await step("the new manifest applies over it, and the chart takes it over", async () => {
     await node.sh("kubectl apply --dry-run=server -f deploy/kubernetes/holdfast.yaml");
@@ -207,23 +191,26 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
     await node.sh(startPage("Connect"));
   });
 
-  await step("a release of chart 0.3.0 upgrades, and then turns authentication on", async () => {
-    const values = `--set replicas=1,image.tag=${HOLDFAST_VERSION} -f values.yaml --wait`;
-    const secrets = "kubectl get secret --field-selector type=Opaque -o name";
-    const asServer = `kubectl exec old-0 -- holdfast ctl --endpoints https://localhost:2379 ${CERTIFICATE_FLAGS}`;
-    await node.sh(page("Certificates of your own").replaceAll("holdfast-", "old-"));
-    const before = await node.sh(secrets);
-    await node.sh(`helm install old ${releasedChart("0.3.0")} --set fullnameOverride=old ${values}
+  await step(
+    "a release of the previous chart upgrades, and then turns authentication on",
+    async () => {
+      const values = `--set replicas=1,image.tag=${HOLDFAST_VERSION} -f values.yaml --wait`;
+      const secrets = "kubectl get secret --field-selector type=Opaque -o name";
+      const asServer = `kubectl exec old-0 -- holdfast ctl --endpoints https://localhost:2379 ${CERTIFICATE_FLAGS}`;
+      await node.sh(page("Certificates of your own").replaceAll("holdfast-", "old-"));
+      const before = await node.sh(secrets);
+      await node.sh(`helm install old ${releasedChart(PREVIOUS)} --set fullnameOverride=old ${values}
       ${asServer} put greeting hello
       helm upgrade old deploy/helm/holdfast --reuse-values --wait`);
-    assert.equal(await node.sh(secrets), before);
-    await node.sh(`helm upgrade old deploy/helm/holdfast --reuse-values --wait \
+      assert.equal(await node.sh(secrets), before);
+      await node.sh(`helm upgrade old deploy/helm/holdfast --reuse-values --wait \
       --set auth.enabled=true,auth.rootPassword=secret
       kubectl rollout status statefulset/old`);
-    assert.match((await node.try(`${asServer} get greeting`)).stderr, /permission denied/);
-    assert.equal(await node.sh(`${asServer} --user root:secret get greeting`), "greeting\nhello");
-    await node.sh("helm uninstall old");
-  });
+      assert.match((await node.try(`${asServer} get greeting`)).stderr, /permission denied/);
+      assert.equal(await node.sh(`${asServer} --user root:secret get greeting`), "greeting\nhello");
+      await node.sh("helm uninstall old");
+    },
+  );
 
   await step("Kubernetes loses the leader of its store", async () => {
     await fleet.crashLeader();

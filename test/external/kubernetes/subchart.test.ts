@@ -7,7 +7,7 @@ import { describe, test } from "node:test";
 import { parse, parseAllDocuments, stringify } from "yaml";
 import { CHART } from "../../../tools/generate/chart.ts";
 import { ROOT, run, temporaryDirectory } from "../../support/harness/process.ts";
-import { skipWithoutRelease } from "../../support/harness/release.ts";
+import { PREVIOUS, skipWithoutRelease } from "../../support/harness/release.ts";
 import { releasedChart, writeParentChart } from "./parent-chart.ts";
 import type { Container } from "./pod-command.ts";
 
@@ -28,15 +28,6 @@ interface Resource {
 function template(chart: string, values: object, release = "shop") {
   const args = ["template", release, chart, "--namespace=prod", "--values=-"];
   return run("helm", args, { input: stringify(values) });
-}
-
-/** A replacer that leaves out what pods have gained: the stop hook, and the list of pods. */
-function withoutAdditions(key: string, value: unknown): unknown {
-  if (key === "lifecycle") return undefined;
-  if (!Array.isArray(value) || value.length === 0) return value;
-  const added = ["HOLDFAST_PODS_FILE", "expected-pods"];
-  const rest = value.filter(({ name = "" }: { name?: string }) => !added.includes(name));
-  return rest.length === 0 ? undefined : rest;
 }
 
 /** By "KIND NAME". */
@@ -179,18 +170,15 @@ describe("subchart", { skip }, () => {
     }
   });
 
-  test("subchart: the values of a release of 0.3.0 → the same objects as then, and the list of pods", {
-    skip: skipWithoutRelease("0.3.0"),
+  test("subchart: the values of the previous release → the same objects as then", {
+    skip: skipWithoutRelease(PREVIOUS),
   }, async () => {
-    const released = releasedChart("0.3.0");
+    const released = releasedChart(PREVIOUS);
     // `helm upgrade --reuse-values` uses the old chart's defaults, without the new values.
     const defaults = parse(readFileSync(join(released, "values.yaml"), "utf8")) as object;
-    const reused = { ...defaults, auth: null, service: null };
     const comparable = async (chart: string, values: object): Promise<string> => {
       const all = await render(chart, { ...values, image: { tag: "same" } });
-      const objects = [...all].filter(([name]) => !/^ConfigMap .*-pods$/.test(name));
-      // An error message of the start script names a page that has moved.
-      return JSON.stringify(objects, withoutAdditions).replace(/docs\/\w+\/kubernetes.md/, "");
+      return JSON.stringify([...all]);
     };
     for (const values of [
       {},
@@ -202,6 +190,6 @@ describe("subchart", { skip }, () => {
     ]) {
       assert.equal(await comparable(OURS, values), await comparable(released, values));
     }
-    assert.equal(await comparable(OURS, reused), await comparable(released, {}));
+    assert.equal(await comparable(OURS, defaults), await comparable(released, {}));
   });
 });

@@ -10,6 +10,7 @@ import {
   ROOT,
   temporaryDirectory,
 } from "../../support/harness/process.ts";
+import { PREVIOUS, RELEASES } from "../../support/harness/release.ts";
 import { Machine } from "./machine.ts";
 import { buildRelease, commandsOf, START_PAGE } from "./manual.ts";
 import { must, skipWithout } from "./root-file-system.ts";
@@ -20,8 +21,7 @@ const skip = skipWithout({
   "systemd-nspawn": "systemd-container",
   ip: "iproute2",
 });
-/** 0.7.0, whose package restarts its host at once. */
-const OLD_COMMIT = "a1d6a446";
+const OLD_COMMIT = RELEASES[PREVIOUS];
 /** The rounds install these in turn: an upgrade, another from this release, and a downgrade. */
 const PACKAGES = ["new", "new", "old"];
 const ROUNDS = numberFromEnv("UPGRADE_ROUNDS", PACKAGES.length);

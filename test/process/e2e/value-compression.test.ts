@@ -9,9 +9,7 @@ import { METHODS } from "../../support/harness/client.ts";
 import { ProcessCluster, ClusterMember } from "../../support/harness/cluster.ts";
 import { ctl } from "../../support/harness/ctl.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
-import { LoopbackNetwork } from "../../support/harness/network.ts";
-import { holdfastCommand, run, start, temporaryDirectory } from "../../support/harness/process.ts";
-import { checkOutRelease, skipWithoutRelease } from "../../support/harness/release.ts";
+import { start, temporaryDirectory } from "../../support/harness/process.ts";
 import { storeFileOf } from "../../support/harness/store-file.ts";
 
 const ON = ["--value-compression"];
@@ -141,43 +139,5 @@ for (const [flags, snapshot, format] of [
     await member.server.says(new RegExp(`installing a snapshot.*"format":"${snapshot}"`));
     await cluster.assertAlike();
     assert.equal(formatOf(member), format);
-  });
-}
-
-for (const release of ["0.1.0", "0.2.0"] as const) {
-  const skip = SKIP_UNLESS_LONG || skipWithoutRelease(release);
-  test(`--value-compression: ${release} refuses the store, and opens it after utl defrag`, {
-    skip,
-  }, async (t) => {
-    const place = await new LoopbackNetwork().place();
-    const initialCluster = `a=http://${place.peerHost}:${place.peerPort}`;
-    const options = {
-      directory: temporaryDirectory("compression"),
-      initialCluster,
-      flags: [],
-      env: {},
-    };
-    const [member, old] = [undefined, checkOutRelease(release)].map(
-      (root) => new ClusterMember("holdfast", "a", place, { ...options, root, state: "new" }),
-    );
-    t.after(() => Promise.all([member.dispose(), old.dispose()]));
-    await restart(member, ON);
-    await writePods(member, 100);
-    await member.stop();
-    const refused = old.launch();
-    const { code, signal } = await refused.exited;
-    // 0.1.0 kills itself if its exit takes over 0.4 s.
-    if (release !== "0.1.0" || signal !== "SIGKILL") assert.equal(code, 1);
-    assert.match(refused.log, /has format 2, this version reads up to 1/);
-
-    const { program, args } = holdfastCommand();
-    const defrag = (...flags: string[]) =>
-      run(program, [...args, "utl", "defrag", `--data-dir=${member.dataDirectory}`, ...flags]);
-    assert.equal((await defrag()).code, 0);
-    assert.equal(formatOf(member), "2");
-    assert.equal((await defrag("--value-compression=false")).code, 0);
-    await old.start();
-    const all = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };
-    assert.equal((await old.client.must(METHODS.range, all)).kvs.length, 100);
   });
 }

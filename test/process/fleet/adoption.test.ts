@@ -4,11 +4,11 @@ import { type TestContext, test } from "node:test";
 import { ctl } from "../../support/harness/ctl.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { holdfastCommand, poll } from "../../support/harness/process.ts";
-import { checkOutRelease, skipWithoutRelease } from "../../support/harness/release.ts";
+import { checkOutRelease, PREVIOUS, skipWithoutRelease } from "../../support/harness/release.ts";
 import { Fleet, type Host, Load, withRole } from "./harness.ts";
 
 function skipRelease(): string | false {
-  return SKIP_UNLESS_LONG || skipWithoutRelease("0.6.0");
+  return SKIP_UNLESS_LONG || skipWithoutRelease(PREVIOUS);
 }
 
 function ready(host: Host): Promise<void> {
@@ -71,8 +71,10 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
 
 test("fleet: adopts a cluster that was started with etcd's flags", (t) => adopt(t, undefined));
 
-test("fleet: upgrades and adopts a cluster running Holdfast 0.6.0", { skip: skipRelease() }, (t) =>
-  adopt(t, checkOutRelease("0.6.0")),
+test(
+  "fleet: upgrades and adopts a cluster running the previous release",
+  { skip: skipRelease() },
+  (t) => adopt(t, checkOutRelease(PREVIOUS)),
 );
 
 test("fleet: agents start on the data of separate clusters → each warns, and health fails", async (t) => {

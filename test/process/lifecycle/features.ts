@@ -3,19 +3,11 @@
  * Its flags then drift and its paths fail by their declarations, as tables.test.ts demands.
  */
 import type { Prng } from "#base";
+import { PREVIOUS } from "../../support/harness/release.ts";
 import type { Site } from "./site.ts";
 
 /** What the members run, oldest first. `current` is the program under test. */
-export const PROGRAMS = [
-  "etcd",
-  "0.2.0",
-  "0.3.0",
-  "0.4.0",
-  "0.5.0",
-  "0.6.0",
-  "0.7.0",
-  "current",
-] as const;
+export const PROGRAMS = ["etcd", PREVIOUS, "current"] as const;
 export type Program = (typeof PROGRAMS)[number];
 
 export interface Setup {
@@ -26,7 +18,7 @@ export interface Setup {
 }
 
 interface Feature {
-  readonly since: Program;
+  readonly isInEtcd?: boolean;
   /** A cluster has at most one feature of a group. */
   readonly group?: string;
   /** It needs one of these. */
@@ -53,24 +45,22 @@ export const DEAD_AFTER_SECONDS = 45;
 const schemeOf = (setup: Setup): string => (has(setup, "own-ca", "secret") ? "https" : "http");
 
 export const FEATURES: Readonly<Record<string, Feature>> = {
-  fleet: { since: "0.2.0", isBasic: true },
-  standby: { since: "0.2.0", needs: ["fleet"], isBasic: true, chance: 0.6 },
-  "non-root": { since: "etcd", isBasic: true },
-  names: { since: "etcd", isBasic: true, chance: 0.25 },
-  zones: { since: "0.3.0", chance: 0.3, flags: (host) => `--zone=rack-${host}` },
+  fleet: { isBasic: true },
+  standby: { needs: ["fleet"], isBasic: true, chance: 0.6 },
+  "non-root": { isInEtcd: true, isBasic: true },
+  names: { isInEtcd: true, isBasic: true, chance: 0.25 },
+  zones: { chance: 0.3, flags: (host) => `--zone=rack-${host}` },
   // site.ts has its flags, which depend on the host's role. A fleet's two sites replace the racks.
-  replicas: { since: "0.5.0", chance: 0.3, flags: () => "" },
-  "wal-disk": { since: "etcd", isBasic: true, chance: 0.3, flags: () => "--wal-dir=wal-disk/wal" },
-  witness: { since: "0.2.0", chance: 0.3, flags: () => "--witness-dir=witness-disk/witness" },
-  "log-file": { since: "etcd", chance: 0.4, flags: () => "--log-outputs=stderr,logs/server.log" },
-  // Before 0.5.0, it hid a member from `health` and the fleet's commands.
+  replicas: { chance: 0.3, flags: () => "" },
+  "wal-disk": { isInEtcd: true, isBasic: true, chance: 0.3, flags: () => "--wal-dir=wal-disk/wal" },
+  witness: { chance: 0.3, flags: () => "--witness-dir=witness-disk/witness" },
+  "log-file": { isInEtcd: true, chance: 0.4, flags: () => "--log-outputs=stderr,logs/server.log" },
   "http-port": {
-    since: "0.5.0",
     chance: 0.25,
     flags: (host, setup) => `--listen-client-http-urls=${schemeOf(setup)}://10.0.0.${host}:2382`,
   },
   "own-ca": {
-    since: "etcd",
+    isInEtcd: true,
     group: "tls",
     isBasic: true,
     flags: () =>
@@ -81,15 +71,13 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       "--peer-crl-file=etc/peer-revoked.crl --peer-client-cert-auth --peer-cert-allowed-cn=member",
   },
   secret: {
-    since: "0.3.0",
     group: "tls",
     isBasic: true,
     flags: () => "--cluster-secret-file=etc/secret",
   },
-  // It opens the client port of 0.3.0, so the manual says to remove it before a downgrade.
-  "server-certificate": { since: "0.4.0", needs: ["secret"], flags: () => SERVER_CERTIFICATE },
+  "server-certificate": { needs: ["secret"], flags: () => SERVER_CERTIFICATE },
   auth: {
-    since: "etcd",
+    isInEtcd: true,
     on: [
       "holdfast ctl user add root:root",
       "holdfast ctl user grant-role root root",
@@ -109,61 +97,53 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     ],
   },
   jwt: {
-    since: "etcd",
+    isInEtcd: true,
     needs: ["auth"],
     flags: () => "--auth-token=jwt,sign-method=EdDSA,priv-key=etc/token.key",
   },
   quotas: {
-    since: "0.3.0",
     on: [
       "holdfast ctl quota set prefix /limited/ --bytes 1kB",
       "holdfast ctl quota set user app --rate 200",
     ],
     off: ["holdfast ctl quota delete prefix /limited/", "holdfast ctl quota delete user app"],
   },
-  "storage-quota": { since: "etcd", flags: () => "--quota-backend-bytes=8000000" },
+  "storage-quota": { isInEtcd: true, flags: () => "--quota-backend-bytes=8000000" },
   compression: {
-    since: "0.3.0",
     flags: () => "--value-compression",
     off: ["holdfast ctl defrag"],
   },
   "memory-limit": {
-    since: "0.3.0",
     // The manual's sizing adds 130 MB for backups.
     flags: (_, setup) => `--memory-limit=${has(setup, ...BACKUPS) ? 448 : 320}MiB`,
   },
-  priorities: { since: "0.3.0", flags: (host) => `--leader-priority=${100 - host}` },
+  priorities: { flags: (host) => `--leader-priority=${100 - host}` },
   "audit-file": {
-    since: "0.3.0",
     group: "audit",
     flags: () => "--audit-log=audit/audit.log --audit-log-maxsize=1",
   },
-  "audit-pipe": { since: "0.3.0", group: "audit", flags: () => "--audit-log=-" },
+  "audit-pipe": { group: "audit", flags: () => "--audit-log=-" },
   directory: {
-    since: "0.2.0",
     group: "backups",
     flags: () => `--backup-location=../share/backups ${PERIODS}`,
   },
   "own-directories": {
-    since: "0.2.0",
     group: "backups",
     flags: () => `--backup-location=backup-disk/backups ${PERIODS}`,
   },
   bucket: {
-    since: "0.3.0",
     group: "backups",
     flags: () => `--backup-location=${BUCKET} ${PERIODS}`,
   },
-  proxy: { since: "0.3.0", needs: ["bucket"], flags: () => "" },
+  proxy: { needs: ["bucket"], flags: () => "" },
   encryption: {
-    since: "0.3.0",
     needs: BACKUPS,
     flags: () => "--backup-encrypt-to=$(age-keygen -y key.txt)",
   },
 };
 
 export function supports(program: Program, feature: string): boolean {
-  return PROGRAMS.indexOf(program) >= PROGRAMS.indexOf(FEATURES[feature]!.since);
+  return program !== "etcd" || FEATURES[feature]!.isInEtcd === true;
 }
 
 /** Whether one of the features is chosen and not dormant. */

@@ -1,9 +1,11 @@
 /** A few fixed lives of a cluster. `npm run lifecycle` plays random ones. */
 import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
-import { checkOutRelease } from "../../support/harness/release.ts";
+import { holdfastCommand, ROOT } from "../../support/harness/process.ts";
+import { PREVIOUS } from "../../support/harness/release.ts";
 import { type Plan, reduce, reportOf, runPlan, whatIsMissing } from "./runs.ts";
 
 const skip = whatIsMissing();
@@ -16,7 +18,7 @@ const PLANS: readonly Plan[] = [
   },
   {
     seed: 2,
-    setup: { program: "0.3.0", members: 1, features: ["fleet", "secret", "bucket", "encryption"] },
+    setup: { program: PREVIOUS, members: 1, features: ["fleet", "secret", "bucket", "encryption"] },
     steps: ["upgrade", "revoke", "rotate-secret", "restore-backups=plain", "start-etcd"],
   },
   {
@@ -26,7 +28,7 @@ const PLANS: readonly Plan[] = [
       members: 1,
       features: ["auth", "quotas", "storage-quota", "audit-file", "directory"],
     },
-    steps: ["fill-store=plain", "logrotate", "undo", "downgrade=0.2.0", "grow"],
+    steps: ["fill-store=plain", "logrotate", "undo", `downgrade=${PREVIOUS}`, "grow"],
   },
   {
     seed: 5,
@@ -52,7 +54,7 @@ const LONG_PLANS: readonly Plan[] = [
   },
   {
     seed: 6,
-    setup: { program: "0.4.0", members: 1, features: ["fleet", "replicas"] },
+    setup: { program: PREVIOUS, members: 1, features: ["fleet", "replicas"] },
     steps: [
       "upgrade",
       "cut-switchover=fleet/promote/1/of-1",
@@ -60,14 +62,14 @@ const LONG_PLANS: readonly Plan[] = [
       "lose-site=wiped",
       "lose-site=rolled-back",
       "restore-snapshot",
-      "downgrade=0.4.0",
+      `downgrade=${PREVIOUS}`,
       "grow",
     ],
   },
   {
     seed: 11,
-    setup: { program: "0.5.0", members: 3, features: ["fleet", "replicas", "secret"] },
-    steps: ["upgrade", "revoke", "downgrade=0.5.0", "upgrade", "switchover"],
+    setup: { program: PREVIOUS, members: 3, features: ["fleet", "replicas", "secret"] },
+    steps: ["upgrade", "revoke", `downgrade=${PREVIOUS}`, "upgrade", "switchover"],
   },
   ...[[], ["fleet"]].map(
     (fleet): Plan => ({
@@ -121,7 +123,7 @@ const LONG_PLANS: readonly Plan[] = [
   },
   {
     seed: 20,
-    setup: { program: "0.4.0", members: 3, features: ["fleet"] },
+    setup: { program: PREVIOUS, members: 3, features: ["fleet"] },
     steps: ["upgrade", "restart", "replace", "grow", "shrink"].map((work) => `slow-copies=${work}`),
   },
   {
@@ -141,12 +143,18 @@ describe("lifecycle", { skip, concurrency: 2 }, () => {
     });
   }
 
-  test("lifecycle: SIGHUP ends a member of 0.3.0 → a failure, reduced to that step", async () => {
+  test("lifecycle: SIGHUP ends a faulty member → a failure, reduced to that step", async () => {
+    const underTest = join(ROOT, ".cache", "without-sighup.mjs");
+    const program = `const { on } = process;
+      process.on = (name, listener) => (name === "SIGHUP" ? process : on.call(process, name, listener));
+      await import(${JSON.stringify(holdfastCommand().args[0])});`;
+    mkdirSync(join(ROOT, ".cache"), { recursive: true });
+    writeFileSync(underTest, program);
     const failed = await runPlan({
       seed: 4,
       setup: { program: "current", members: 1, features: ["audit-file"] },
       steps: ["kill", "logrotate", "undo"],
-      underTest: join(checkOutRelease("0.3.0"), "src", "main.ts"),
+      underTest,
     });
     assert.equal(failed.failure?.check, "no member exits", reportOf(failed));
     const reduced = await reduce(failed, 1);

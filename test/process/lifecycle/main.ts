@@ -52,7 +52,7 @@ In place of the seed's choice:
   --features a,b   ${Object.keys(FEATURES).join(" ")}
   --with a,b       these features, beside those that the seed picks
   --steps a,b=c    random ${Object.keys(STEPS).join(" ")}
-                   After = comes a step's choice, as in downgrade=0.3.0, turn-on=quotas,
+                   After = comes a step's choice, as in downgrade=0.8.0, turn-on=quotas,
                    drift=FLAG/voter|standby, or fail-store=FLAG/FAULT/ROLE/running|start
                    with slow, hung, full, read-only, gone or wrong, on a leader, follower or standby.
                    fail-input is for files that are read, and fail-output for logs and backups.

@@ -1,7 +1,6 @@
 /** The manual's procedures that change a cluster's members, program and keys, for steps.ts. */
 import type { FleetStatus } from "#fleet";
 import { ROOT } from "../../support/harness/process.ts";
-import { stopsBetween } from "../../support/harness/release.ts";
 import { startDns } from "./dns.ts";
 import {
   active,
@@ -131,20 +130,12 @@ export async function changeProgram(
   program: Program,
   beforeLastHost?: () => Promise<void>,
 ): Promise<void> {
-  // upgrade.md: only a single member may go more than two releases in one step.
-  if (site.program !== "etcd" && program !== "etcd" && site.machines.length > 1) {
-    for (const stop of stopsBetween(site.program, program)) await changeProgram(site, stop);
-  }
   const { features, program: old } = site;
   // etcd keeps a replica as a plain learner.
   const isKept = (name: string): boolean =>
     has({ ...setupOf(site), program }, name) || (name === "replicas" && program === "etcd");
   const kept = active(site).filter(isKept);
   await changeFeatures(site, kept);
-  // After a rotation, 0.3.0 does not serve a client that still has the old ca.pem.
-  if (program === "0.3.0" && has(site, "secret")) {
-    await site.reconnectApplication({ isRestart: true });
-  }
   [site.program, site.features] = [program, features];
   if (old === "etcd" || program === "etcd") {
     const learners = site.replicas.splice(0);
@@ -171,20 +162,17 @@ export async function changeProgram(
   } else {
     for (const host of site.machines) await site.configure(host);
     await restartByCommand(site);
-    if (has(site, "fleet")) await checkVersions(site, old);
+    if (has(site, "fleet")) await checkVersions(site);
   }
   const added = active(site).filter((name) => !kept.includes(name));
   await turnOn(site, added);
 }
 
-/** The changelog says to repeat a restart that an earlier release led, if it left out a host. */
-async function checkVersions(site: Site, old: Program): Promise<void> {
+async function checkVersions(site: Site): Promise<void> {
   const status = await site.until("holdfast ctl fleet status -w json 2>/dev/null");
   const versions = new Set((JSON.parse(status) as FleetStatus).hosts.map((host) => host.version));
   versions.delete("");
-  if (versions.size <= 1) return;
-  if (old === "current") throw new Violation("fleet restart restarts every host", status);
-  await restartByCommand(site);
+  if (versions.size > 1) throw new Violation("fleet restart restarts every host", status);
 }
 
 /** Returns the flag that the command asks for, if any. */

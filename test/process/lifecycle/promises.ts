@@ -173,8 +173,6 @@ export const PROMISES: readonly Promised[] = [
   },
   {
     name: "an old lease is renewed to its full TTL",
-    // Up to 0.4.0, a leader's checkpoints shortened every later renewal by etcd.
-    applies: ({ program }) => /etcd|current/.test(program),
     async check(site) {
       using connection = site.connect(site.hosts[0]!);
       const sinceMs = performance.now();

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 import { etcdBinaries } from "../../support/harness/etcd-binaries.ts";
 import { namespacesMissing } from "../../support/harness/network.ts";
 import { atExit, cleanEnv, ROOT, temporaryDirectory } from "../../support/harness/process.ts";
-import { skipWithoutRelease } from "../../support/harness/release.ts";
+import { PREVIOUS, skipWithoutRelease } from "../../support/harness/release.ts";
 import { skipWithoutS3 } from "../../support/harness/s3.ts";
 import { isPossible, type Setup, toggled } from "./features.ts";
 
@@ -60,8 +60,7 @@ export function whatIsMissing(): string | false {
     etcdBinaries().skip ||
     skipWithoutS3 ||
     (missing !== undefined && `${missing} is not installed`) ||
-    // The history that has the oldest release has the later ones too.
-    skipWithoutRelease("0.2.0")
+    skipWithoutRelease(PREVIOUS)
   );
 }
 

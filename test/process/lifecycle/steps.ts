@@ -200,7 +200,7 @@ const COMBINED: Steps = {
     isForAll: true,
     applies: (setup) => toleratesLoss(setup) && !has(setup, "storage-quota", "quotas"),
     variants(setup) {
-      if (setup.program !== "current") return /^0\.[4-7]/.test(setup.program) ? ["upgrade"] : [];
+      if (setup.program !== "current") return setup.program === "etcd" ? [] : ["upgrade"];
       // Without a fleet, `replace` begins with the loss of a member.
       const drain = has(setup, "fleet") ? ["replace"] : [];
       return possibleAmong(["restart", "grow", "shrink", "switchover", ...drain], setup);

@@ -71,9 +71,9 @@ test("coverage file: a line covers its row, its cell, and the features that were
   const setup = { program: "current", members: 3, features: ["fleet", "auth"] } as const;
   const lines = [
     lineOf("abc", setup, "fail-clock=clock/ahead/leader/start"),
-    lineOf("abd", { program: "0.2.0", members: 3, features: ["quotas"] }, "upgrade"),
+    lineOf("abd", { program: "0.8.0", members: 3, features: [] }, "upgrade"),
     // This says nothing about the current program.
-    lineOf("abd", { program: "0.2.0", members: 3, features: [] }, "grow"),
+    lineOf("abd", { program: "0.8.0", members: 3, features: [] }, "grow"),
   ];
   assert.deepEqual([...parseCoverage(lines.join(""))].sort(), [
     "auth + fleet",

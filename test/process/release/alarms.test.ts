@@ -1,4 +1,4 @@
-/** Earlier releases and this one apply the same alarm entries, and must agree on the result. */
+/** This release replays the alarm entries in the WAL of any release, with the same result. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ import {
   decodeRaftRequest,
   marshalRaftRequest,
 } from "#wire";
-import { checkOutRelease, skipWithoutRelease } from "../../support/harness/release.ts";
+import { skipWithoutRelease, sourcesOf } from "../../support/harness/release.ts";
 
 const CURRENT = { openAlarms, decodeRaftRequest };
 const HEADER = { memberPrefix: 1, sequence: 1, username: "", authRevision: 0 };
@@ -44,14 +44,14 @@ const MODULES = [
   ["0.1.0", "src/alarm", "src/wire"],
   ["0.2.0", "src/alarm", "src/wire"],
   ["0.5.0", "src/state/alarm", "src/foundation/wire"],
-  ["0.6.0", "src/state/alarm", "src/protocol/wire"],
+  ["0.8.0", "src/state/alarm", "src/protocol/wire"],
 ] as const;
 
 for (const [version, alarmModule, wireModule] of MODULES) {
   test(`alarms: ${version} stops the same writes and has the same digest, also after a downgrade`, {
     skip: skipWithoutRelease(version),
   }, async () => {
-    const root = checkOutRelease(version);
+    const root = sourcesOf(version);
     const old = {
       ...(await import(join(root, alarmModule, "index.ts"))),
       ...(await import(join(root, wireModule, "index.ts"))),

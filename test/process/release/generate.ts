@@ -2,30 +2,28 @@
  * Writes the fixtures of one release, with that release's own code. Run it once a release, and
  * never regenerate the fixtures of an older one with newer code.
  *
- *     mkdir /tmp/release && git archive 6ad8924 | tar -x -C /tmp/release
- *     (cd /tmp/release && npm ci)
- *     node test/process/release/generate.ts /tmp/release 6ad8924
+ *     node test/process/release/generate.ts 0.8.0
  *
- * fixtures/NAME.tar.gz holds the data directories of three members (m1 and m2 stopped cleanly, m3
+ * fixtures/COMMIT.tar.gz holds the data directories of three members (m1 and m2 stopped cleanly, m3
  * killed, so that its store is behind its WAL), snap.db, and the scheduled backups. From 0.3.0 on
  * it also holds the files of featured-member.ts, and from 0.5.0 on those of replica-pair.ts. Their
  * keys protect nothing else.
- * fixtures/NAME.json holds what that release served from them.
+ * fixtures/COMMIT.json holds what that release served from them.
  */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { connect, op } from "#client";
 import { holdfastCommand, poll, temporaryDirectory } from "../../support/harness/process.ts";
+import { checkOutRelease, type Release, RELEASES } from "../../support/harness/release.ts";
 import { NAMES, readContents, startMembers } from "./cluster.ts";
 import { generateFeatured } from "./generate-featured.ts";
 import { generatePair } from "./generate-pair.ts";
 
-const [source, release] = process.argv.slice(2);
-if (source === undefined || release === undefined) {
-  throw new Error("usage: node test/process/release/generate.ts CHECKOUT NAME");
-}
-const checkout = resolve(source);
+const version = process.argv[2] as Release;
+const release = RELEASES[version];
+if (release === undefined) throw new Error("usage: generate.ts VERSION, one of RELEASES");
+const checkout = checkOutRelease(version);
 const directory = temporaryDirectory("release");
 const backups = join(directory, "backups");
 mkdirSync(backups);

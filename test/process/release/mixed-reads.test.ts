@@ -1,4 +1,4 @@
-/** A follower's read request has a field that etcd and earlier releases do not know. */
+/** A follower's read request has a field that etcd does not know. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "#client";
@@ -7,13 +7,13 @@ import { etcdBinaries } from "../../support/harness/etcd-binaries.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { LoopbackNetwork } from "../../support/harness/network.ts";
 import { poll, temporaryDirectory } from "../../support/harness/process.ts";
-import { checkOutRelease, skipWithoutRelease } from "../../support/harness/release.ts";
+import { checkOutRelease, PREVIOUS, skipWithoutRelease } from "../../support/harness/release.ts";
 import { METHODS } from "../../support/harness/client.ts";
 
-for (const other of ["0.6.0", "3.5", "3.6", "3.7"] as const) {
-  const series = other === "0.6.0" ? undefined : other;
+for (const other of [PREVIOUS, "3.5", "3.6", "3.7"] as const) {
+  const series = other === PREVIOUS ? undefined : other;
   const skip =
-    SKIP_UNLESS_LONG || (series ? etcdBinaries(series).skip : skipWithoutRelease("0.6.0"));
+    SKIP_UNLESS_LONG || (series ? etcdBinaries(series).skip : skipWithoutRelease(PREVIOUS));
 
   test(`reads beside ${other}: under each leader, and as it moves → none is stale`, {
     skip,
@@ -28,7 +28,7 @@ for (const other of ["0.6.0", "3.5", "3.6", "3.7"] as const) {
         directory: temporaryDirectory("mixed"),
         ...{ initialCluster, series, state: "new", env: {} },
         flags: at > 0 && series ? [`--compat=${series}`] : [],
-        root: at === 0 && !series ? checkOutRelease("0.6.0") : undefined,
+        root: at === 0 && !series ? checkOutRelease(PREVIOUS) : undefined,
       });
       t.after(() => member.dispose());
       return member;

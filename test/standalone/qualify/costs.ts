@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../../support/harness/process.ts";
-import { RELEASES } from "../../support/harness/release.ts";
+import { PREVIOUS, RELEASES } from "../../support/harness/release.ts";
 
 /** Rounds and loads of bench/interleaved.ts. Each gets new clusters, and so its own peak memory. */
 const RUNS = [
@@ -30,11 +30,8 @@ function build(commit: string): string {
   return join(root, "bin", "holdfast");
 }
 
-const previous = Object.entries(RELEASES).at(-1);
-if (previous === undefined)
-  throw new Error("test/support/harness/release.ts lists no earlier release");
-const programs = [build(previous[1]), join(ROOT, "bin", "holdfast")];
-console.log(`this build / ${previous[0]}`);
+const programs = [build(RELEASES[PREVIOUS]), join(ROOT, "bin", "holdfast")];
+console.log(`this build / ${PREVIOUS}`);
 for (const run of RUNS) node(ROOT, "bench/interleaved.ts", ...run, ...programs);
 node(ROOT, "bench/latency.ts", "--tls", "--targets", programs.toReversed().join());
 node(ROOT, "bench/starts.ts", "--targets", programs.join());

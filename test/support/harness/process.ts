@@ -317,7 +317,9 @@ export class Server {
 export function holdfastCommand(root?: string): { program: string; args: string[] } {
   const named = root === undefined ? process.env.HOLDFAST_UNDER_TEST : undefined;
   const main = named ?? mainIn(root ?? ROOT);
-  return { program: process.execPath, args: [main] };
+  // Releases up to 0.8.0 install their Node.js as a package.
+  const own = join(root ?? ROOT, "node_modules", ".bin", "node");
+  return { program: existsSync(own) ? own : process.execPath, args: [main] };
 }
 
 /**
@@ -330,7 +332,7 @@ export const LAUNCHER_ENV = {
 };
 
 /** The path of main.ts in a copy of the sources. Releases up to 0.2.0 have it in src/server/. */
-export function mainIn(root: string): string {
+function mainIn(root: string): string {
   const main = join(root, "src", "main.ts");
   return existsSync(main) ? main : join(root, "src", "server", "main.ts");
 }

@@ -1,8 +1,8 @@
 /** The sources of earlier releases, from the Git history, for mixed clusters and upgrades. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { ROOT } from "./process.ts";
 
 /** Commits by version, oldest first. */
@@ -14,22 +14,12 @@ export const RELEASES = {
   "0.5.0": "ee65f2ab",
   "0.6.0": "c7a289e5",
   "0.7.0": "a1d6a446",
+  "0.8.0": "81346dac",
 } as const;
 export type Release = keyof typeof RELEASES;
 
-/** docs/operating/upgrade.md: a cluster stops at these to stay within the limit on version skew. */
-const STOPS: readonly Release[] = ["0.4.0", "0.6.0"];
-
-/** The releases that a cluster passes through, in order. "current" is the program under test. */
-export function stopsBetween(from: Release | "current", to: Release | "current"): Release[] {
-  const order = [...Object.keys(RELEASES), "current"];
-  const [start, end] = [order.indexOf(from), order.indexOf(to)];
-  if (start > end) return stopsBetween(to, from).reverse();
-  // 0.2.0 reports itself as 0.1.0, so 0.4.0 accepts both.
-  if (end - Math.max(start, 1) <= 2) return [];
-  const stop = STOPS.find((release) => order.indexOf(release) > start)!;
-  return [stop, ...stopsBetween(stop, to)];
-}
+/** The oldest release that this one works beside. */
+export const PREVIOUS = "0.8.0";
 
 /** For a test's `skip` option. */
 export function skipWithoutRelease(release: Release): string | false {
@@ -38,23 +28,19 @@ export function skipWithoutRelease(release: Release): string | false {
   return exists ? false : `commit ${commit} is missing (git fetch --unshallow)`;
 }
 
-/**
- * Returns a directory for the `root` option of a member. All tests share it, since Node.js caches
- * compiled code by path.
- */
-export function checkOutRelease(release: Release): string {
-  const root = join(ROOT, ".cache", "releases", RELEASES[release]);
+/** Extracts a release into a directory that all tests share, since Node.js caches code by path. */
+function extract(release: Release, name: string, finish: (directory: string) => void): string {
+  const root = join(ROOT, ".cache", "releases", `${RELEASES[release]}-${name}`);
   if (existsSync(root)) return root;
-  mkdirSync(dirname(root), { recursive: true });
   const draft = `${root}-${randomUUID()}`;
-  const archive = `${draft}.tar`;
-  mkdirSync(draft);
-  execFileSync("git", ["archive", "-o", archive, RELEASES[release], "src", "package.json"], {
+  mkdirSync(draft, { recursive: true });
+  const paths = ["src", "package.json", "package-lock.json", "tools"];
+  const input = execFileSync("git", ["archive", RELEASES[release], ...paths], {
     cwd: ROOT,
+    maxBuffer: 2 ** 30,
   });
-  execFileSync("tar", ["-xf", archive, "-C", draft]);
-  rmSync(archive);
-  symlinkSync("../../../node_modules", join(draft, "node_modules"));
+  execFileSync("tar", ["-x", "-C", draft], { input });
+  finish(draft);
   try {
     renameSync(draft, root);
   } catch (error) {
@@ -63,4 +49,20 @@ export function checkOutRelease(release: Release): string {
     if (!existsSync(root)) throw error;
   }
   return root;
+}
+
+/** Returns a directory for the `root` option of a member, with its own packages and Node.js. */
+export function checkOutRelease(release: Release): string {
+  const flags = ["--omit=dev", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
+  return extract(release, "installed", (cwd) => execFileSync("npm", ["ci", ...flags], { cwd }));
+}
+
+/** Returns a directory from which a test can import modules of the release that need no package. */
+export function sourcesOf(release: Release): string {
+  return extract(release, "sources", () => {});
+}
+
+export function releasedFile(release: Release, path: string): string {
+  const options = { cwd: ROOT, encoding: "utf8" } as const;
+  return execFileSync("git", ["show", `${RELEASES[release]}:${path}`], options);
 }
