@@ -11,7 +11,7 @@
 name: holdfast
 
 x-host: &host
-  image: holdfast:0.8.0
+  image: holdfast:0.9.0
   command:
     - agent
     - --size=3
@@ -41,7 +41,7 @@ x-tools: &tools
 services:
   # Creates the cluster secret once. A volume at this path belongs to the image's user.
   secret:
-    image: holdfast:0.8.0
+    image: holdfast:0.9.0
     # Only here: parallel builds of one tag can fail with "image already exists".
     build:
       context: ../..

@@ -105,7 +105,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: holdfast
-          image: holdfast:0.8.0
+          image: holdfast:0.9.0
           imagePullPolicy: IfNotPresent
           env:
             - name: POD_NAME

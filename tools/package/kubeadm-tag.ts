@@ -1,5 +1,5 @@
 /**
- * Prints the tag of the image for kubeadm, such as 3.7.1-holdfast.0.8.0.
+ * Prints the tag of the image for kubeadm, such as 3.7.1-holdfast.0.9.0.
  *
  * kubeadm reads the tag as etcd's semantic version. It chooses flags by it, and an upgrade never
  * moves to a lower one. This form sorts after etcd's own tags up to that version (3.7.1-0), and
