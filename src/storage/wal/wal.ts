@@ -269,21 +269,10 @@ export class Wal {
    * The segment that holds the released index is kept. Returns the removed paths.
    */
   async purge(segmentsMax: number): Promise<string[]> {
-    return segmentsMax <= 0 ? [] : await this.#purge(segmentsMax, this.#releasedIndex);
-  }
-
-  /** Removes all segments that end before `firstIndex`. A snapshot record must cover them. */
-  purgeBefore(firstIndex: number): Promise<string[]> {
-    assert(
-      firstIndex <= this.#snapshotIndex + 1,
-      "only entries covered by a snapshot record may be purged",
-    );
-    return this.#purge(1, firstIndex);
-  }
-
-  async #purge(segmentsMax: number, keptIndex: number): Promise<string[]> {
+    if (segmentsMax <= 0) return [];
+    const keptIndex = this.#releasedIndex;
     const removed: string[] = [];
-    while (this.#segments.length > segmentsMax && this.#segments.length > 1) {
+    while (this.#segments.length > segmentsMax) {
       const oldest = this.#segments[0] as Segment;
       const next = this.#segments[1] as Segment;
       if (next.firstIndex > keptIndex) break;

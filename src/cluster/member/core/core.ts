@@ -21,7 +21,6 @@ import type { MemberInputs, RecoveredMember } from "./inputs.ts";
 import { AppliedLog } from "./log/applied-log.ts";
 import { ConfStates } from "./log/conf-states.ts";
 import { LogReleaser } from "./log/log-releaser.ts";
-import { ObsoleteEntries } from "./log/obsolete-entries.ts";
 import { OwnWrites } from "./log/own-writes.ts";
 import { RaftStorage } from "./log/raft-storage.ts";
 import { LocalReads } from "./reads/local-reads.ts";
@@ -88,7 +87,6 @@ export interface Core extends Membership {
   readonly serving: Serving;
   readonly peerCalls: PeerCalls;
   readonly blockedLeader: BlockedLeader;
-  readonly obsoleteEntries: ObsoleteEntries;
   readonly snapshots: Snapshots;
   readonly maintenance: Maintenance;
   readonly watch: WatchPump;
@@ -115,11 +113,6 @@ export function openCore(environment: MemberEnvironment, inputs: MemberInputs): 
     const recentSyncMs = wal.metrics.recentFsyncMs;
     return { syncs: count, syncMs: sum * 1_000, recentSyncMs, reads: reads.ranges };
   });
-  // Discard WAL segments only while the store is trusted: a damaged store may have to be rebuilt
-  // from them.
-  const isTrusted = (): boolean =>
-    !repair.isQuarantined && !state.current.alarmSet.isCorrupt && !snapshots.isInstalling;
-  const durable = () => (isTrusted() ? state.current.backend.durable : undefined);
   return {
     ...parts,
     snapshots,
@@ -129,7 +122,6 @@ export function openCore(environment: MemberEnvironment, inputs: MemberInputs): 
     serving: new Serving({ ...parts, snapshots, isCatchingUp: () => isCatchingUp(parts) }),
     peerCalls: new PeerCalls(parts),
     blockedLeader: new BlockedLeader(parts),
-    obsoleteEntries: new ObsoleteEntries({ ...parts, durable }),
     maintenance: new Maintenance({ ...parts, snapshots }),
   };
 }

@@ -193,7 +193,6 @@ export class Runner {
     for (const feature of this.#features) feature.tick?.(nowMs);
     core.watch.hub.tick(nowMs);
     core.scheduler.tick(nowMs);
-    core.obsoleteEntries.tick(nowMs);
     if (core.lifecycle.isPublished) core.negotiation.tick(nowMs, this.#attributes);
     if (driver.reads.isBusy) driver.wake();
   }
@@ -231,7 +230,6 @@ export class Runner {
     await recovered.eventLog.close();
     await core.releaser.close();
     await core.state.current.close(lifecycle.hasFailed);
-    if (!lifecycle.hasFailed) await core.obsoleteEntries.finish();
     await recovered.wal.close();
   }
 

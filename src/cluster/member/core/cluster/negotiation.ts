@@ -94,17 +94,6 @@ export class Negotiation implements MemberNegotiation {
     return blockingMembers;
   }
 
-  /** The index of the last entry of any feature that is no longer in use, or 0. */
-  get lastObsoleteIndex(): number {
-    const { stored } = this.#options.state.current.machine;
-    let index = 0;
-    for (const { name, isInUse, fence } of NEGOTIATED_FEATURES) {
-      if (fence === "permanent" || isInUse(stored[name])) continue;
-      index = Math.max(index, fence.lastIndex(stored[name]));
-    }
-    return index;
-  }
-
   /**
    * Reads the feature record from the store. Call it at startup, and whenever the record may have
    * changed.

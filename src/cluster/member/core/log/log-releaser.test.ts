@@ -50,7 +50,6 @@ function newWorld(settings: Partial<LogReleaserOptions["settings"]> = {}, from =
         calls.push(`purge ${segmentsMax}`);
         return [];
       },
-      purgeBefore: () => assert.fail("no entry is obsolete"),
     },
     storage: { release: (index) => calls.push(`raft ${index}`) },
     confState: () => CONF_STATE,

@@ -23,7 +23,6 @@ export interface ReleasableWal {
   saveSnapshot(snapshot: WalSnapshot): Promise<void>;
   release(index: number): void;
   purge(segmentsMax: number): Promise<string[]>;
-  purgeBefore(firstIndex: number): Promise<string[]>;
 }
 
 export interface LogReleaserOptions {
@@ -104,20 +103,6 @@ export class LogReleaser {
   async discardUnreadable(): Promise<void> {
     if (this.#unreadableBefore !== undefined) return;
     this.#unreadableBefore = await this.#options.wal.cut();
-  }
-
-  /** Starts a new segment. Does nothing while other work on the WAL files is running. */
-  cut(): void {
-    if (this.#running === undefined) this.#run(this.#options.wal.cut());
-  }
-
-  /**
-   * Removes the WAL segments before the one that begins at `firstIndex`, regardless of retention
-   * settings. `durable`, the store's durable position, must cover their entries. Does nothing while
-   * other work on the WAL files is running.
-   */
-  discardBefore(firstIndex: number, durable: AppliedPoint): void {
-    if (this.#running === undefined) this.#run(this.#discardBefore(firstIndex, durable));
   }
 
   /** Called when the store has made all entries up to `point` durable. */
@@ -250,16 +235,6 @@ export class LogReleaser {
     wal.release(point.index);
     await wal.purge(1);
     this.#unreadableBefore = undefined;
-  }
-
-  async #discardBefore(firstIndex: number, { index, term }: AppliedPoint): Promise<void> {
-    const { wal, storage, confState, logger } = this.#options;
-    await wal.saveSnapshot({ index, term, confState: confState() });
-    storage?.release(firstIndex - 1);
-    await wal.purgeBefore(firstIndex);
-    logger?.info("removed the WAL entries of features that are no longer in use", {
-      "first-index": firstIndex,
-    });
   }
 
   async #release(): Promise<void> {
