@@ -12,7 +12,7 @@ const ignore = (): void => undefined;
 function setUp(responses: Record<string, number | object>) {
   const asked: string[] = [];
   const request: HttpClient["request"] = async ({ target, headers }) => {
-    asked.push(`${target} ${headers["x-holdfast-facts-from"] ?? headers["x-holdfast-agent"]}`);
+    asked.push(`${target} ${headers["x-holdfast-facts-from"]}`);
     const response = responses[target] ?? 404;
     const start = (events) => {
       events.onData(Buffer.from(JSON.stringify(response)));
@@ -33,18 +33,9 @@ test("agent's transport: an agent or a member without one → one request for it
   }
 });
 
-test("agent's transport: an agent of 0.7.0, with or without a member → its report, and it learns only of a caller that wants that", async () => {
-  for (const status of [404, 503]) {
-    const { asked, facts } = setUp({ "/members/facts": status, "/fleet/report": host("b") });
-    assert.equal((await facts(URL, REQUEST))?.facts.name, "b");
-    assert.equal(asked.at(-1), `/fleet/report ${REQUEST.from}`);
-    await facts(URL, { omitsLineage: false });
-    assert.equal(asked.at(-1), `/fleet/report ${URL}`);
-  }
-});
-
-test("agent's transport: etcd → no facts; an agent's incomplete report → an error", async () => {
+test("agent's transport: etcd or a starting member → no facts; an agent's incomplete report → an error", async () => {
   assert.equal(await setUp({}).facts(URL, REQUEST), undefined);
+  assert.equal(await setUp({ "/members/facts": 503 }).facts(URL, REQUEST), undefined);
   const { facts } = setUp({ "/members/facts": { ...host("b"), ticket: undefined } });
   await assert.rejects(facts(URL, REQUEST), /not an agent's report/);
 });

@@ -19,7 +19,7 @@ const BRIEF = "x-holdfast-facts-brief";
 const RUN = "x-holdfast-run";
 const BODY_BYTES_MAX = 512 * 1024;
 
-/** A server responded, but not with facts. An agent up to 0.7.0 does so while it runs no member. */
+/** A server responded, but not with facts. */
 export class NoFacts extends Error {
   constructor(status: number) {
     super(`the response, with status ${status}, has no facts`);

@@ -61,12 +61,6 @@ test("restore: the hosts have different buckets → they wait for one that is do
   }
 });
 
-test("restore: a host of 0.4.0 → the hosts vote as it does, unless their backups are seen to differ", () => {
-  const old = host("a", { bootstrapExpect: 2, backups: "restorable" });
-  assert.equal(restorer(old, holder("b", {})), "a");
-  assert.match(restorer(old, holder("b", {}), holder("c", {})), /a must be upgraded/);
-});
-
 test("restore: a standby forgets its cluster only if every member's host is back without it", () => {
   const standby = host("s", { cluster: CLUSTER });
   const kindBeside = (...others: HostReport[]): string =>

@@ -1,7 +1,6 @@
 /** Decides which host restores a lost cluster, given that hosts may see different backups. Pure. */
 import { compareKeys } from "#base";
 import { coverageOfBackup, knowsPartOf } from "#lineage";
-import { namesOf } from "#recovery";
 import type { HostBackups, HostReport } from "../report.ts";
 
 export type RestoreChoice = { readonly host: HostReport } | { readonly refusal: string };
@@ -13,8 +12,8 @@ function isHolder(host: HostReport): host is Holder {
 }
 
 /**
- * Sorts backups by revision and then index, newest first, as release 0.5.0 does. Used for backups
- * whose lineages show the same writes, and for backups that have no lineage to compare.
+ * Sorts backups by revision and then index, newest first. Used for backups whose lineages show the
+ * same writes, and for backups that have no lineage to compare.
  */
 function byState(a: HostBackups, b: HostBackups): number {
   return b.revision - a.revision || b.index - a.index;
@@ -58,16 +57,6 @@ export function chooseRestorer(
     return { refusal: `${unsure.name} cannot tell which backups it has: ${unsure.backupsError}` };
   const holders = all.filter(isHolder);
   const sources = holders.filter(({ backups }) => backups === "restorable");
-  const directories = new Set(sources.map(({ newest }) => newest.directory));
-  const old = all.filter((host) => host.backups === "restorable" && !isHolder(host));
-  if (old.length > 0) {
-    // Hosts up to 0.4.0 do not compare backups, and always vote for the first candidate.
-    if (directories.size <= 1) return { host: able[0] };
-    return {
-      refusal: `the hosts' backups differ, and ${namesOf(old)} must be upgraded to compare them`,
-    };
-  }
-
   const latest = ofLatestTimeline(sources);
   if (latest.length === 0) {
     return {
@@ -103,6 +92,7 @@ export function chooseRestorer(
       refusal: `${best.name} has the newest backups, but cannot restore them: ${cause}`,
     };
   }
+  const directories = new Set(sources.map(({ newest }) => newest.directory));
   // If hosts report different backup directories for the same cluster, they do not share a backup
   // location, even if each host uses a bucket.
   const areApart =

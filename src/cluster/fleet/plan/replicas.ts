@@ -5,7 +5,7 @@
 import { ctlLine, sharesUrl } from "#base";
 import { REPLICAS_MAX } from "#quorum";
 import { namesOf } from "#recovery";
-import { hasVoterZones, mayVoteIn } from "../record.ts";
+import { mayVoteIn } from "../record.ts";
 import { blocked, invite, type FleetPlan, step } from "./step.ts";
 import {
   type FleetView,
@@ -24,10 +24,7 @@ export function zonesText(zones: readonly string[]): string {
 /** Why the members cannot have voter zones; undefined if they can. */
 export function outdatedReleaseRefusal({ outdated }: FleetView): string | undefined {
   if (outdated.length === 0) return undefined;
-  return (
-    `voter zones need Holdfast 0.5.0 or later, which ${namesOf(outdated)} is not ` +
-    "known to run; upgrade first"
-  );
+  return `${namesOf(outdated)} is not known to support voter zones; run Holdfast on it first`;
 }
 
 /** Initializes the voter zones from a host's --voter-zones, unless a voter would have to move. */
@@ -97,7 +94,7 @@ function awaitAll(awaited: readonly { readonly name: string }[]): FleetPlan | un
  * be added for a host that has none.
  */
 export function explainZones(view: FleetView): FleetPlan | undefined {
-  const { record, hosts, free, outsiders } = view;
+  const { record, hosts, outsiders } = view;
   if (record.voterZones === undefined) {
     const host = hosts.find(({ voterZones = [] }) => voterZones.length > 0);
     if (host === undefined) return undefined;
@@ -106,13 +103,6 @@ export function explainZones(view: FleetView): FleetPlan | undefined {
       outdatedReleaseRefusal(view) ??
       `it would move voters; to do that, run "${ctlLine("fleet voter-zones", [zones])}"`;
     return blocked("voter-zones", `--voter-zones of ${host.name} is not in effect: ${cause}`);
-  }
-  const old = free.filter(({ voterZones }) => hasVoterZones(record) && voterZones === undefined);
-  if (old.length > 0) {
-    return blocked(
-      "voter-zones",
-      `${namesOf(old)} needs Holdfast 0.5.0 or later to run a member; upgrade it`,
-    );
   }
   if (outsiders.length === 0 || replicasOf(view).length < REPLICAS_MAX) return undefined;
   const text =
