@@ -118,7 +118,7 @@ export function checkDisaster(
   const unknown = uncomparedIn(hosts);
   const unlisted = unknown.filter((url) => !hasAddress(memberUrlsOf(self), url));
   if (hasLeader && rivals.length + newer.length === 0)
-    return { text: "", refusal: unlisted.length > 0 ? olderSideText(unlisted) : HAS_LEADER };
+    return { text: "", refusal: unlisted.length > 0 ? unknownSideText(unlisted) : HAS_LEADER };
   const sides = otherSides(self, rivals, self.originalAt === undefined ? newer : []);
   const plan: DisasterPlan = {
     kind: isKept ? "keep" : "recover",
@@ -152,12 +152,12 @@ function uncomparedIn(hosts: Hosts): string[] {
   return hosts[0].servers.filter((url) => !hosts.some((host) => isAt(host, [url])));
 }
 
-function olderSideText(urls: readonly string[]): string {
+function unknownSideText(urls: readonly string[]): string {
   return (
-    `this host's cluster has a leader, but etcd or a release before 0.7.0 runs at ` +
+    `this host's cluster has a leader, but a member that reports no facts, such as etcd, runs at ` +
     `${urls.toSorted().join(", ")} outside that cluster, and this command can neither compare ` +
     "nor stop it. Stop the members of the side to discard, move their data aside, and add them " +
-    "again (docs/operating/split-brain.md#older-releases-and-mixed-clusters)"
+    "again (docs/operating/split-brain.md#clusters-with-etcd-members)"
   );
 }
 

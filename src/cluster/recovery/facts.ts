@@ -77,11 +77,8 @@ export const MEMBER_FIELDS = {
   isJustRestored: boolean.optional(),
   /** Whether the member's cluster began with a restore or a recovery. Absent up to 0.7.0. */
   isRestored: boolean.optional(),
-  /**
-   * Whether the member has been serving clients, so that a side that starts now must wait. Absent
-   * up to 0.7.0, and only then.
-   */
-  isIncumbent: boolean.optional(),
+  /** Whether the member has been serving clients, so that a side that starts now must wait. */
+  isIncumbent: boolean,
 };
 
 export type MemberFacts = Infer<typeof MEMBER_FACTS>;

@@ -101,15 +101,12 @@ export function isChosen(host: HostFacts, other: HostFacts): boolean {
 
 /**
  * Between two clusters, discarded writes prove no choice: a restore or a recovery also discards
- * those that it has only seen in backups. But releases up to 0.7.0 record nothing else.
+ * those that it has only seen in backups.
  */
 function wasPreferred(host: HostFacts, other: HostFacts): boolean {
   const { member, cluster, lineage } = host;
   if (member?.record?.chosenOver?.some((one) => isSameCluster(one, other.cluster))) return true;
-  const isByOldRelease = member?.isIncumbent === undefined && succeeds(host, other.cluster);
-  return (
-    (isSameCluster(cluster, other.cluster) || isByOldRelease) && overrules(lineage, other.lineage)
-  );
+  return isSameCluster(cluster, other.cluster) && overrules(lineage, other.lineage);
 }
 
 export function hasAgent({ boot }: HostFacts): boolean {

@@ -42,11 +42,10 @@ export function isUnlisted([self, ...others]: Hosts): boolean {
   if (removers.length === 0) return true;
   // A member without an incarnation may have started on an empty disk, and then rejoins by itself.
   if (self.cluster?.incarnation === undefined) return false;
-  // Releases up to 0.7.0 do not report `isIncumbent`, and count as serving.
   const isOnServingSide = [self, ...others].some(
     ({ member }) =>
       member?.members.some((row) => row.id === id) &&
-      (member.isIncumbent !== false || member.leader !== undefined),
+      (member.isIncumbent || member.leader !== undefined),
   );
   const isTold = removers.some(({ peerUrls }) => members.some((row) => isAt(row, peerUrls)));
   return !isOnServingSide && !isTold;

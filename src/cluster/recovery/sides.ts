@@ -65,19 +65,11 @@ function orderOf(a: Side, b: Side): [number, Rule] {
   return orders.find(([order]) => order !== 0) ?? [compareKeys(keyOf(a), keyOf(b)), "ids"];
 }
 
-const Service = { WAITS_BY_OLD_RULES: 0, WAITS: 1, STARTS: 2, SERVES: 3 } as const;
+const Service = { WAITS: 0, STARTS: 1, SERVES: 2 } as const;
 
-/**
- * Releases up to 0.7.0 do not report since when they serve, and rank sides differently. Their own
- * verdict is taken as it is, so that two sides never wait for each other.
- */
-function serviceOf({ head, hosts }: Side): number {
-  const isOld = head.member?.isIncumbent === undefined;
-  if (hosts.some(({ member }) => member?.isFenced === true))
-    return isOld ? Service.WAITS_BY_OLD_RULES : Service.WAITS;
-  return isOld || hosts.some(({ member }) => member?.isIncumbent === true)
-    ? Service.SERVES
-    : Service.STARTS;
+function serviceOf({ hosts }: Side): number {
+  if (hosts.some(({ member }) => member?.isFenced === true)) return Service.WAITS;
+  return hosts.some(({ member }) => member?.isIncumbent) ? Service.SERVES : Service.STARTS;
 }
 
 const Claim = { NO_DATA: 0, UNUSED: 1, NO_OWN_WRITES: 2, OWN_WRITES: 3, USED: 4 } as const;

@@ -40,10 +40,6 @@ const serving = (one: HostFacts): HostFacts => ({
   ...one,
   member: { ...one.member!, isIncumbent: true },
 });
-const asOld = (one: HostFacts): HostFacts => ({
-  ...one,
-  member: { ...one.member!, isIncumbent: undefined },
-});
 /** Restored from a backup with the writes EARLY. USED has accepted writes since. */
 const UNUSED = { ...alone("c"), lineage: chosenOver(EARLY) };
 const USED = {
@@ -90,16 +86,9 @@ test("verdictOn: a recovery has not seen a side that serves → it waits, until 
   assert.deepEqual(kinds(serving(A), chosen), ["set-replaced", "run"]);
 });
 
-test("verdictOn: the other side runs 0.7.0 → its own verdict stands, so that one side serves", () => {
-  assert.equal(fenced(asOld(A), asOld(B), USED), "c");
-  assert.equal(verdictOn([asFenced(UNUSED), asFenced(asOld(A))]).kind, "run");
-});
-
 test("verdictOn: a fence → does not claim which side served first, which no host knows", () => {
-  for (const other of [serving(A), asOld(A)]) {
-    const verdict = verdictOn([alone("c", { isRestored: false }), other]);
-    assert.match(JSON.stringify(verdict), /the side of a serves the clients"/);
-  }
+  const verdict = verdictOn([alone("c", { isRestored: false }), serving(A)]);
+  assert.match(JSON.stringify(verdict), /the side of a serves the clients"/);
 });
 
 test("verdictOn: the recovery that replaced a host is undone → it serves again once all members show that", () => {

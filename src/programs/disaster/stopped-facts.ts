@@ -25,6 +25,7 @@ export function factsOf({
       applied: store?.applied.index ?? 0,
       revision: Math.max(storedWrites.logged?.revision ?? 0, store?.revision ?? 0),
       isServing: false,
+      isIncumbent: false,
       hasLostData: repair.quarantine !== undefined,
       members: members.map((row) => ({ ...row, id: formatId(row.id) })),
       removed: [],

@@ -106,11 +106,6 @@ test("without an agent: an undialed host has removed an empty member, or one tha
   assert.equal(dataStep([empty, remover]).kind, "none");
   const serving = voter("c", EARLY, { members: rows("acd"), isIncumbent: true });
   assert.equal(dataStep([self, remover, serving]).kind, "none");
-  // Releases up to 0.7.0 do not report `isIncumbent`.
-  for (const leader of ["d", undefined]) {
-    const old = voter("c", EARLY, { members: rows("acd"), leader, isIncumbent: undefined });
-    assert.equal(dataStep([self, remover, old]).kind, "none");
-  }
 });
 
 test("an agent's step: a copy serves → stops only for an original that has its writes", () => {

@@ -50,10 +50,8 @@ export function decideEmptyStart(reports: readonly PeerReport[], self: EmptyMemb
     // The peer's IDs differ from the IDs derived from this member's flags, as after a restore with
     // other flags. Such a peer is relevant only if it runs Holdfast and lists this member's URL.
     if (row === undefined || !report.isHoldfast) return false;
-    // Releases before 0.3 do not report their --initial-cluster-token.
-    if (report.tokenIds === undefined) return report.leader !== 0n || awaits(report);
     const isStarted = report.leader !== 0n || holdsData(report);
-    return isStarted && report.tokenIds.includes(bootstrap.tokenId);
+    return isStarted && report.tokenIds?.includes(bootstrap.tokenId) === true;
   };
   const relevant = reports.filter(isRelevant);
   const restored = bestReport(reports.filter(awaits));

@@ -56,8 +56,9 @@ function withSeat([self, ...others]: Reports): Reports {
 }
 
 function stepOf(host: Host, [self, ...others]: Reports): HostStep {
-  if (host.release === "current") return shippedStep(host, [self, ...others]);
-  // 0.5.0 gave way to any successor with a leader, knew no fence, and moved data aside at once.
+  if (host.hasGate) return shippedStep(host, [self, ...others]);
+  // Without the gate, a host gives way to any successor with a leader, knows no fence, and moves
+  // data aside at once.
   const known = others.filter((other) => isLeader(other) || !succeeds(other, self.cluster));
   const step =
     known.some((other) => succeeds(other, self.cluster)) && self.hasData
@@ -74,7 +75,7 @@ function withoutLineage(report: HostReport): HostReport {
 }
 
 export function hostMoves(sight: Sight, host: Host, given?: Reports): Move[] {
-  if (!host.hasAgent && (host.release !== "current" || !responds(host))) return [];
+  if (!host.hasAgent && (!host.hasGate || !responds(host))) return [];
   const step = stepOf(host, given ?? hostReports(sight, host));
   if (step.kind === "inspect") return hostMoves(sight, host);
   return hasData(host)

@@ -101,7 +101,7 @@ export function disaster(world: World, sight: Sight, host: Holder): Move[] {
   const { log, upgradedAt } = host.data;
   if (!responds(host)) return [];
   const quorum = quorumOf(sight, host);
-  const isGated = host.release === "current";
+  const isGated = host.hasGate;
   // The command waits until a follower has caught up.
   if (quorum !== undefined && (!isGated || quorum[0].data.log !== log)) return [];
   const reports = hostReports(sight, host);
@@ -238,7 +238,7 @@ export function joinIncarnation(sight: Sight, host: Holder): Move[] {
     const { note, permit } = start;
     const next =
       note.recovery === "accept-loss" ? started(host, theirs, note.id.toString(16)) : emptied(host);
-    const isPrunable = host.release === "current" && !covers(theirs, log) && !permit.losesWrites;
+    const isPrunable = host.hasGate && !covers(theirs, log) && !permit.losesWrites;
     const breach = isPrunable ? "the only copy of a write may be pruned" : undefined;
     return [{ text: `${name} starts with --join-incarnation=${wanted}`, hosts: [next], breach }];
   });

@@ -101,7 +101,7 @@ function meet(sight: Sight, host: Holder, peer: Holder): Move[] {
     const next = removedBy(host, [peer]);
     const text = `${peer.name} tells ${name} that it was removed`;
     // Without the gate, the agent moves the data aside at once.
-    if (host.hasAgent && host.release !== "current")
+    if (host.hasAgent && !host.hasGate)
       return [{ text, hosts: [emptied(host)], breach: checkLeaving(host, [peer], "removed") }];
     return [{ text, hosts: [next], breach: checkStop(sight, host, next) }];
   }

@@ -217,18 +217,6 @@ export const MISHAPS = {
         hosts: [started(host, log, id)],
       };
     }),
-  upgrade: ({ world }) =>
-    subsetsOf(world.hosts.filter(({ release }) => release === "0.5.0")).map((hosts) => ({
-      text: `${names(hosts)} are upgraded`,
-      hosts: replaced(
-        // The members that start publish themselves, which begins a span as a new term does.
-        world.hosts.map((host) => (hasData(host) ? changed(host, {}) : host)),
-        hosts.map((host) => ({
-          ...(hasData(host) ? changed(host, { upgradedAt: host.data.log }) : host),
-          release: "current",
-        })),
-      ),
-    })),
   restore: ({ world }) => world.hosts.flatMap((host) => restores(world, host)),
   "restore-beside-old-hosts": ({ world }) => restores(world, world.hosts[0]!, emptyHosts(world)),
   "offline-recovery": ({ world }) =>

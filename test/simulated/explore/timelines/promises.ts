@@ -4,15 +4,13 @@ import { isRunning, lists, quorumOf, type Sight, sightOf } from "./raft.ts";
 import { changed, hasData, type Holder, type Host, replaced } from "./world.ts";
 
 /**
- * The only excuse for a loss: 0.5.0 records no lineage. So nothing can be compared with a
- * host that runs it, or with one that has recorded no write since its upgrade, or if the writes in
- * question are no later than the upgrade.
+ * The only excuse for a loss: data from before an upgrade has no lineage. So nothing can be
+ * compared with a host that has recorded no write since its upgrade, or if the writes in question
+ * are no later than the upgrade.
  */
 export function isBeyondComparison(a: Holder, b: Holder): boolean {
   const lastWrite = Math.min(lastWriteIndex(a.data.log), lastWriteIndex(b.data.log));
-  return [a, b].some(
-    ({ release, data }) => release === "0.5.0" || (data.upgradedAt?.index ?? -1) >= lastWrite,
-  );
+  return [a, b].some(({ data }) => (data.upgradedAt?.index ?? -1) >= lastWrite);
 }
 
 /** A cluster that was restored at other addresses is a separate one, like a declared copy. */
@@ -77,7 +75,7 @@ export function checkStop(sight: Sight, host: Holder, next: Host): string | unde
  * not be able to start again beside the one that was recovered from it.
  */
 export function checkReplaced(sight: Sight): string | undefined {
-  const current = sight.hosts.filter(isRunning).filter(({ release }) => release === "current");
+  const current = sight.hosts.filter(isRunning).filter(({ hasGate }) => hasGate);
   // `replaced` also counts a cluster of which only backups were discarded, with no stop promised.
   const successorsOf = ({ data: { log } }: Holder): Holder[] =>
     current.filter(({ data }) =>

@@ -131,10 +131,9 @@ export function* leaderMoves(
   const members = commit(quorum, { seats: [...kept, seat], removed });
   const grown = members[0]!.data.log;
   // The new member gets the leader's store, and with it the leader's lineage.
-  const since = quorum[0].release === "0.5.0" ? grown : upgradedAt;
   yield {
     text: `${who} ${lost === undefined ? "add" : `replace ${lost.host} with`} ${spare.name}`,
-    hosts: [...members, started(spare, grown, seat.id, since)],
+    hosts: [...members, started(spare, grown, seat.id, upgradedAt)],
     uses: "changes",
   };
 }

@@ -15,8 +15,8 @@ export function idOf(hex: string): bigint {
   return BigInt(`0x${hex}`);
 }
 
-export function lineageOn({ release, data }: Host): Lineage | undefined {
-  return release === "current" && data ? lineageOf(data.log, data.upgradedAt) : undefined;
+export function lineageOn({ hasGate, data }: Host): Lineage | undefined {
+  return hasGate && data ? lineageOf(data.log, data.upgradedAt) : undefined;
 }
 
 function rowsOf({ seats }: Log): MemberRow[] {
@@ -46,7 +46,7 @@ function memberReport(sight: Sight, host: Holder): MemberReport {
     revision: log.revision,
     isServing: !isQuarantined && service !== "waits",
     isFenced: service === "waits",
-    isIncumbent: host.release === "0.5.0" ? undefined : service === "serves",
+    isIncumbent: service === "serves",
     isRestored: log.restoredAs !== undefined || log.record.formerUrls !== undefined,
     isJustRestored: isJustRestored(log),
     hasLostData: isQuarantined,
@@ -71,7 +71,7 @@ export function hostReport(sight: Sight, host: Host): HostReport {
     id: name,
     name,
     zone: "",
-    version: host.release,
+    version: "",
     peerUrls: urlsOf(name),
     boot: host.hasAgent ? name : undefined,
     ticket: name + host.ticket,
@@ -105,9 +105,9 @@ export function responds({ hasAgent, data }: Host): boolean {
   return hasAgent || (data !== undefined && data.state !== "removed");
 }
 
-/** In earlier releases, only hosts of one kind learn about each other. */
+/** Without the gate, only hosts of one kind learn about each other. */
 function exchangeFacts(a: Host, b: Host): boolean {
-  return a.hasAgent === b.hasAgent || (a.release === "current" && b.release === "current");
+  return a.hasAgent === b.hasAgent || (a.hasGate && b.hasGate);
 }
 
 export function otherHosts({ hosts }: Sight, self: Host): Host[] {

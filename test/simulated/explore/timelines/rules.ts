@@ -64,7 +64,7 @@ function rivalsOf({ quorums }: Sight, side: Quorum): Quorum[] {
 export function checkGivingWay(sight: Sight, side: Quorum): string | undefined {
   const { log } = side[0].data;
   const own = serviceOf(side);
-  if (sight.hosts.some(({ release }) => release !== "current")) return undefined;
+  if (sight.hosts.some(({ hasGate }) => !hasGate)) return undefined;
   if (own === "waits" || sight.hosts.some((one) => hasData(one) && wasChosen(one.data.log, log)))
     return undefined;
   const rivals = rivalsOf(sight, side).filter(([{ data }]) => !wasChosen(log, data.log));

@@ -10,9 +10,7 @@ export interface Scope {
   readonly replicas?: string;
   readonly empty?: string;
   readonly withoutAgent?: string;
-  /** Hosts that run 0.5.0. */
-  readonly old?: string;
-  /** All hosts have just been upgraded from 0.5.0. */
+  /** All hosts have just been started on data without a lineage. */
   readonly isUpgraded?: boolean;
   readonly hasStaleReports?: boolean;
   /** Leaders commit entries that are no writes, and keep their members. */
@@ -154,14 +152,6 @@ const SCOPES: readonly Scope[] = [
     large: upTo(1, 2, 1),
   },
   {
-    name: "old-hosts",
-    voters: "abc",
-    old: "c",
-    mishaps: ["upgrade", "disaster"],
-    small: upTo(2, 1, 0),
-    large: upTo(2, 2, 0),
-  },
-  {
     name: "upgraded",
     voters: "abc",
     empty: "d",
@@ -227,7 +217,7 @@ export const TIMELINE_SCOPES: readonly Scope[] = [
 ];
 
 export function firstWorld(scope: Scope, hasGate: boolean): World {
-  const { voters, replicas = "", empty = "", withoutAgent = "", old = "", isUpgraded } = scope;
+  const { voters, replicas = "", empty = "", withoutAgent = "", isUpgraded } = scope;
   const seats = (voters + replicas)
     .split("")
     .map((host) => ({ id: host, host, isLearner: replicas.includes(host) }));
@@ -237,7 +227,7 @@ export function firstWorld(scope: Scope, hasGate: boolean): World {
     const host: Host = {
       name,
       hasAgent: !withoutAgent.includes(name),
-      release: hasGate ? (old.includes(name) ? "0.5.0" : "current") : "ungated",
+      hasGate,
       bootstrapExpect: voters === "" ? 2 : 0,
       ticket: 0,
     };

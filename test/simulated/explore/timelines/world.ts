@@ -16,15 +16,15 @@ export interface Data {
   readonly replacedBy?: ClusterRef | undefined;
   /** Undefined while the member has only just started, and in scopes without `tracksService`. */
   readonly service?: "serves" | "waits" | undefined;
-  /** What 0.5.0 had applied when the host was upgraded. */
+  /** What had been applied, without a lineage, when the host was upgraded. */
   readonly upgradedAt?: Log | undefined;
 }
 
 export interface Host {
   readonly name: string;
   readonly hasAgent: boolean;
-  /** "ungated" decides as 0.5.0 does, but is held to the promise. */
-  readonly release: "current" | "0.5.0" | "ungated";
+  /** A host without the gate decides without lineages, but is held to the promise. */
+  readonly hasGate: boolean;
   readonly bootstrapExpect: number;
   readonly ticket: number;
   readonly bootstrapVote?: BootstrapVote | undefined;
@@ -111,8 +111,8 @@ export function keyOfHosts(hosts: readonly Host[]): string {
   return hosts.map((host) => cached(keys, host, () => keyOfHost(host))).join();
 }
 
-function keyOfHost({ name, release, ticket, bootstrapVote, data }: Host): string {
-  const host = name + release[0] + ticket;
+function keyOfHost({ name, ticket, bootstrapVote, data }: Host): string {
+  const host = name + ticket;
   if (data === undefined) return host + (bootstrapVote?.ticket ?? "");
   const { log, id, state, isInOffice, isQuarantined, replacedBy, upgradedAt } = data;
   const flags = `${state[1]}${isInOffice ? "o" : ""}${isQuarantined ? "q" : ""}${data.isReleased ? "r" : ""}`;

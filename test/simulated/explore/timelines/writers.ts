@@ -8,7 +8,7 @@ import type { Holder } from "./world.ts";
 
 export function checkWriters(sight: Sight): string | undefined {
   const { hosts, quorums } = sight;
-  if (hosts.some((one) => one.release !== "current")) return undefined;
+  if (hosts.some((one) => !one.hasGate)) return undefined;
   const isFenced = (host: Holder): boolean => dataStep(hostReports(sight, host)).kind === "fence";
   const writers = quorums.filter((quorum) => !quorum.every(isFenced));
   if (writers.some((quorum) => quorum.some(isFenced))) return "a side is fenced in part";
