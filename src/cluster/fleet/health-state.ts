@@ -74,11 +74,11 @@ function successorsIn(view: FleetView): string[] {
  */
 export function knownStandbys(view: FleetView): KnownStandby[] {
   return [
-    ...view.free.map(({ name, zone, peerUrls, version }) => {
-      return { name, zone: zone || undefined, peerUrls, release: `Holdfast ${version}` };
+    ...view.free.map(({ name, zone, peerUrls }) => {
+      return { name, zone: zone || undefined, peerUrls };
     }),
     ...missingStandbys(view).map(({ name, zone, peerUrls, seat }) => {
-      return { name, zone, peerUrls, release: undefined, wasVoter: seat !== undefined };
+      return { name, zone, peerUrls, wasVoter: seat !== undefined };
     }),
   ];
 }

@@ -32,8 +32,7 @@ export function fleetOf(
 export function hostsOf(clusterReport: ClusterReport, rows: readonly MemberRow[]): Host[] {
   const hasLeader = rows.some(({ role }) => role === "leader");
   const fleet = hasLeader ? fleetOf(clusterReport, rows) : undefined;
-  const restart = (name: string) =>
-    name === fleet?.restarting || isAwaitedByOldLeader(clusterReport, name) ? "restart" : undefined;
+  const restart = (name: string) => (name === fleet?.restarting ? "restart" : undefined);
   const links = clusterReport.members.flatMap(({ report }) => report?.member?.links ?? []);
   const isHandingOver =
     fleetOf(clusterReport, rows)?.mayMoveLeader === true &&
@@ -52,14 +51,6 @@ export function hostsOf(clusterReport: ClusterReport, rows: readonly MemberRow[]
     return { ...standby, role, isVoter: false, work: restart(standby.name) };
   });
   return [...members, ...standbys];
-}
-
-/** Whether a 0.5.0 leader is restarting this host. That release reports it only as message text. */
-function isAwaitedByOldLeader({ members }: ClusterReport, name: string): boolean {
-  const text = `waiting for ${name} to restart and catch up`;
-  return members
-    .flatMap(({ report }) => (report?.agent === undefined ? (report?.findings ?? []) : []))
-    .some(({ state, parameters }) => state === "fleet-blocked" && parameters?.["text"] === text);
 }
 
 function workOn(

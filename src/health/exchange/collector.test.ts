@@ -65,7 +65,7 @@ async function collectorOf(
       urls.map((url, at) => ({
         ...{ id: `${at + 1}`, name: `m${at + 1}`, peerUrls: [url] },
         clientUrls: [`http://m${at + 1}`],
-        ...{ isLearner: false, release: "Holdfast 0.4.0" },
+        ...{ isLearner: false, release: "etcd" },
       })),
     standbys: () => standbys,
     alarms: () => [],
@@ -132,8 +132,8 @@ test("collector: a finding is only for root → a user is told that there is one
 test("collector: standbys → one that has vanished is a finding, and the others' settings count", async (t) => {
   const different = healthOf(undefined, { name: "s1", settings: { "--flag": "other" } });
   const standbys = [
-    { name: "s1", peerUrls: [await serve(t, host(different))], release: "Holdfast 0.5.0" },
-    { name: "s2", peerUrls: [await serve(t, undefined)], release: undefined },
+    { name: "s1", peerUrls: [await serve(t, host(different))] },
+    { name: "s2", peerUrls: [await serve(t, undefined)] },
   ];
   const { collector } = await collectorOf(t, [], standbys);
   assert.deepEqual(codesOf(await collector.clusterReport(60_000, true)), [

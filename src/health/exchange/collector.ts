@@ -29,8 +29,6 @@ export interface KnownMember extends Omit<ReportedMember, "report" | "absence"> 
 
 export interface KnownStandby extends Pick<ReportedStandby, "name" | "zone" | "wasVoter"> {
   readonly peerUrls: readonly string[];
-  /** The release that the standby's agent runs. Undefined if the agent does not respond. */
-  readonly release: string | undefined;
 }
 
 /** The names of the peers that encrypt their backups, and of peers whose setting is unknown. */
@@ -135,12 +133,11 @@ export class Collector {
         ...shown(ofMember(exchange.outcomeOf(row.peerUrls, sinceMs), row.id, release)),
       };
     });
-    const standbys = this.#options.standbys().map((standby) => {
-      const { release, ...row } = standby;
-      const outcome = ofStandby(exchange.outcomeOf(row.peerUrls, sinceMs), release);
+    const standbys = this.#options.standbys().map((row) => {
+      const outcome = exchange.outcomeOf(row.peerUrls, sinceMs);
       const { report, absence } = shown(outcome);
       if (outcome.health === undefined || report === undefined) return { ...row, absence };
-      const findings = [...report.findings, ...this.#options.findingsOf(standby, isRoot)];
+      const findings = [...report.findings, ...this.#options.findingsOf(row, isRoot)];
       const skew = { peer: own.name, seconds: outcome.skewSeconds ?? 0 };
       return { ...row, report: { ...report, findings }, skew };
     });
@@ -184,13 +181,6 @@ function ofMember(
   if (outcome.health.member?.id === id) return outcome;
   const { idle } = outcome.health.agent ?? {};
   return { absence: { kind: "down", text: "the host at its peer URL does not run it", idle } };
-}
-
-function ofStandby(outcome: ExchangeOutcome, release: string | undefined): ExchangeOutcome {
-  // Classify a standby before 0.5 as "old" rather than "down". It answers the report request with
-  // status 503, which otherwise means that the member is down.
-  const isOld = outcome.absence?.kind === "down" && /^Holdfast 0\.[1-4]\./.test(release ?? "");
-  return isOld ? { absence: { kind: "old", text: release ?? "" } } : outcome;
 }
 
 function named(absence: Absence, release: string | undefined): Absence {

@@ -177,10 +177,10 @@ export class Exchange {
 }
 
 function absenceOf(url: string, status: number, text: string): Absence {
-  if (status === 404) return { kind: "old", text: "etcd or a Holdfast before 0.5" };
+  if (status === 404) return { kind: "old", text: "etcd" };
   if (status === OTHER_CLUSTER) return { kind: "foreign", text: `a member of cluster ${text}` };
-  // Holdfast sends these 503 responses while its member starts or, in older agents, while it has no
-  // member. Any other status above 500 comes from a proxy, and says nothing about the host.
+  // Holdfast sends these 503 responses while its member starts or is not running. Any other status
+  // above 500 comes from a proxy, and says nothing about the host.
   const isOwn = status === 503 && /^503 (the member is starting|no member runs)/.test(text);
   const kind = isOwn ? "down" : status > 500 ? "silent" : "unreadable";
   return { kind, text: `${url} responds with: ${text}` };

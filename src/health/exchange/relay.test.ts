@@ -54,7 +54,7 @@ test("relay: the first member that can answer sees the client, whose password ne
   assert.match(await ask({}, "/fleet/status"), /^a member refuses/);
   urls.shift();
   assert.match(await ask({}, "/fleet/status"), /client:1/);
-  assert.match(await ask(), /cannot ask a member: .* before 0.6.0/);
+  assert.match(await ask(), /cannot ask a member: .*status 404/);
 });
 
 test("relay: peers are not verified → a password that came over TLS is not sent to them", async () => {

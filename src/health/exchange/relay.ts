@@ -154,7 +154,7 @@ export class Relay {
     if (status === 401 || status === REFUSED) return plainResponse(status, text);
     const page = status === 200 ? parseJsonObject(text) : undefined;
     if (page === undefined) {
-      throw new Error(status === 404 ? "it runs a release before 0.6.0" : `status ${status}`);
+      throw new Error(`status ${status}`);
     }
     const headers = { "content-type": "application/json" };
     return { status, headers, body: JSON.stringify({ ...page, isRelayed: true }) };

@@ -41,8 +41,8 @@ test("diagnose: the audit log cannot be written → the advice fits the cause", 
 
 test("diagnose: the voters return after a recovery from a replica → both sides name the recovered one", () => {
   const west = { incarnation: "aa", parent: "bb", members: ["w"], keys: 9, revision: 1e9 };
-  const east = { incarnation: "bb", members: ["e"], keys: 9, revision: 6, unlisted: ["e"] };
-  const ours = { ...west, wasLearner: true };
+  const east = { incarnation: "bb", members: ["e"], keys: 9, revision: 6 };
+  const ours = west;
   const here = findingText(diagnose("incarnation-conflict", { name: "", ours, theirs: east }));
   const there = diagnose("incarnation-conflict", { name: "", ours: east, theirs: ours });
   assert.equal(findingText(there), here);

@@ -14,20 +14,6 @@ export interface IncarnationSide {
   readonly members: readonly string[];
   readonly keys: number;
   readonly revision: number;
-  // `holdfast health` of release 0.6.0 needs the next four fields to choose its advice.
-  /** Whether this side's members have never stored a key, lease, user or role. */
-  readonly isEmpty?: boolean;
-  /**
-   * This side's members that are missing from the other side's member list, as after a recovery.
-   */
-  readonly unlisted?: readonly string[];
-  /**
-   * Whether a voter on this side is a learner in the other side's member list, as after a recovery
-   * from a replica.
-   */
-  readonly wasLearner?: boolean;
-  /** Whether all of this side's members are learners, and so cannot elect a leader. */
-  readonly hasNoVoter?: boolean;
   /** The ID of the incarnation from which this side was recovered or restored. */
   readonly parent?: string | undefined;
   /**

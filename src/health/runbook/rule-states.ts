@@ -19,8 +19,6 @@ function moveLeader(leaderUrls: string, id: string): string {
  * usually a symptom of another problem to a finding kind, so that it is shown under that cause.
  */
 const RULE_KINDS = new Map<unknown, Kind>([
-  // Releases up to 0.4.0 do not give the rule. They mostly wait for a voter that is down.
-  [undefined, "redundancy"],
   ["no-link", "link"],
   ["dead-after", "redundancy"],
   ["quorum", "redundancy"],

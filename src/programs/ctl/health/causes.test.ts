@@ -219,23 +219,6 @@ test("health: a member closes TLS connections → the certificate is suspected, 
   assert.match(adviceAt("https://c:2379", "connect: connection refused"), /firewall/);
 });
 
-test("health: a leader of 0.5.0 restarts a host → progress, but only for that host", async () => {
-  const awaiting = (host: string) => {
-    const text = `waiting for ${host} to restart and catch up`;
-    const findings = [diagnose("fleet-blocked", { name: "", rule: "restarting", text })];
-    return causeOf(members(3, "", { a: { findings }, c: { state: "down" } }));
-  };
-  assert.match(await awaiting("c"), /^c: the fleet is restarting it/);
-  assert.match(await awaiting("b"), /^c: it does not respond/);
-});
-
-test("health: a leader of 0.4.0 waits for a voter that is down → one cause", async () => {
-  const blocked = diagnose("fleet-blocked", { name: "", rule: "dead-after", text: "c is down" });
-  const findings = [{ ...blocked, parameters: undefined }];
-  const cause = await causeOf(members(3, "", { a: { findings }, c: { state: "down" } }));
-  assert.match(cause, /^c: it does not respond/);
-});
-
 test("health: the peers' requests to a member fail with an error of their own → it is named", async () => {
   const fakes = members(3, "ac bc", { c: { state: "silent" } });
   const failingWith = (code: string) => {

@@ -312,7 +312,6 @@ export class IncarnationMonitor {
       members: here.map((row) => row.name),
       keys: store.keyCount,
       revision: store.currentRevision,
-      isEmpty: !machine.holdsData,
       parent: this.#options.parent(),
     };
     // A peer competes with this cluster if it has the same cluster ID or token, or if it was
@@ -324,20 +323,14 @@ export class IncarnationMonitor {
       ours: {
         ...ours,
         ...this.#writesOf("ours", reports),
-        ...listing(here, bestReport(reports)?.members ?? here),
       },
       theirs: {
         incarnation: other,
         members: [...new Set(reports.map((one) => ownRow(one)?.name || formatId(one.id)))],
         keys: bestReport(reports)?.data?.keys ?? 0,
         revision: bestReport(reports)?.data?.revision ?? 0,
-        isEmpty: !reports.some(holdsData),
         parent: bestReport(reports)?.parent,
         ...this.#writesOf("theirs", reports),
-        ...listing(
-          reports.flatMap((one) => ownRow(one) ?? []),
-          members,
-        ),
       },
       peers: reports.flatMap((one) => ownRow(one) ?? []),
       isBlocking:
@@ -359,24 +352,6 @@ export class IncarnationMonitor {
   close(): void {
     this.#isDone = true;
   }
-}
-
-/**
- * Describes how the members of one side of a conflict (`rows`) appear in the other side's member
- * `list`. Members are matched by peer URL.
- */
-function listing(
-  rows: readonly PeerMember[],
-  list: readonly PeerMember[],
-): Pick<IncarnationSide, "unlisted" | "wasLearner" | "hasNoVoter"> {
-  const listed = ({ peerUrls }: PeerMember): PeerMember | undefined =>
-    list.find((row) => sharesUrl(row.peerUrls, peerUrls));
-  const missing = rows.filter((row) => listed(row) === undefined);
-  return {
-    unlisted: [...new Set(missing.map(({ id, name }) => name || formatId(id)))],
-    hasNoVoter: rows.length > 0 && rows.every(({ isLearner }) => isLearner),
-    wasLearner: rows.some((row) => !row.isLearner && listed(row)?.isLearner === true),
-  };
 }
 
 function ownRow({ id, members }: PeerReport): PeerMember | undefined {
