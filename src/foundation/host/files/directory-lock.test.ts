@@ -131,23 +131,6 @@ test("lockDirectory: a locked directory can be copied, and the copy is not locke
   await lock.release();
 });
 
-test("lockDirectory: is refused while Holdfast 0.1 listens on its lock socket, and removes a stale one", async (t) => {
-  const directory = temporary(t);
-  const place = join(directory, "lock");
-  mkdirSync(place);
-  const released = createServer((socket) => socket.destroy()).unref();
-  await once(released.listen(join(place, "a.sock.tmp")), "listening");
-  // Rename the socket as 0.1 does, so closing the server leaves its file behind, like a crash.
-  renameSync(join(place, "a.sock.tmp"), join(place, "a.sock"));
-  await assert.rejects(
-    lockDirectory(directory),
-    /in use by a process of Holdfast 0\.1: stop it first/,
-  );
-  await once(released.close(), "close");
-  await (await lockDirectory(directory)).release();
-  assert.deepEqual(readdirSync(directory), []);
-});
-
 test("lockDirectory: processes take and release it in a loop → never two holders", async (t) => {
   const directory = temporary(t);
   const loop = `${HOLDER.split("\n")[1]}

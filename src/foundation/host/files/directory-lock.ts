@@ -29,7 +29,6 @@ import { unlessCode } from "#base";
 import { explainFileError } from "./file-error.ts";
 import { HostError } from "../system/host-error.ts";
 import { giveOwner } from "./owner.ts";
-import { hasSocketHolder } from "./released-lock.ts";
 
 export const LOCK_DIRECTORY = DATA_NAMES.lock;
 
@@ -72,8 +71,7 @@ export async function lockDirectory(
         `stop it first, or choose another ${FLAGS[kind]}`,
     );
   const release = async (): Promise<void> => {
-    // Members of older releases share a backup directory, and do not check their file's name.
-    if (descriptor !== undefined && kind !== "backup") await removeLockFile(descriptor, path);
+    if (descriptor !== undefined) await removeLockFile(descriptor, path);
     close();
   };
   try {
@@ -84,7 +82,6 @@ export async function lockDirectory(
       if (!isSameFile(fstatSync(descriptor), statSync(path, { throwIfNoEntry: false }))) close();
     }
     giveOwner(ownerModel, place);
-    if (await hasSocketHolder(place)) throw inUse("a process of Holdfast 0.1");
     if (isShared(directory)) {
       await release();
       throw inUse("a command that reads it");
