@@ -7,7 +7,6 @@ import { systemDigests, systemEntropy } from "#host";
 import { fakeLogger, ManualTime, plainHasher } from "#fakes";
 import type { TokenClaims, TokenSigner } from "#io";
 import type { AuthRequest } from "#wire";
-import type { BlockingMember } from "../../core/common/types.ts";
 import { AuthService } from "./auth-service.ts";
 import { PASSWORD_CHECKS_WAITING_MAX, Passwords } from "./passwords.ts";
 
@@ -23,7 +22,7 @@ const PLAIN_SIGNER: TokenSigner = {
 
 /** Sets up member 1 of two. Each proposal runs `world.beforeApply` and is then applied at once. */
 function setUp(backend = new MemoryBackend(), signer?: TokenSigner) {
-  const world = { blockingMembers: [] as BlockingMember[], nowMs: 0, beforeApply: () => {} };
+  const world = { nowMs: 0, beforeApply: () => {} };
   const store = new AuthStore(backend);
   const machine = { auth: store, authorizer: new Authorizer(store, () => []), appliedIndex: 0 };
   const apply = (request: AuthRequest) => {
@@ -49,7 +48,7 @@ function setUp(backend = new MemoryBackend(), signer?: TokenSigner) {
       },
     },
     barrier: { readIndex: (waiter: { done(): void }) => waiter.done() },
-    negotiation: { blockingMembers: () => world.blockingMembers, hasEtcd: false },
+    negotiation: { hasEtcd: false },
     clock: new ManualTime(),
     digests: systemDigests,
     entropy: systemEntropy,
@@ -72,25 +71,6 @@ function setUp(backend = new MemoryBackend(), signer?: TokenSigner) {
   };
   return { world, service, apply, password, enable, replace, logger };
 }
-
-test("AuthService: proposes no change while a member lacks support for authentication, or was never reached", async () => {
-  const { world, service } = setUp();
-  const addRole = (name: string) => service.change({ type: "roleAdd", name }, ANONYMOUS);
-  const blockingMember = { id: 2n, name: "m2" };
-  world.blockingMembers = [{ ...blockingMember, release: { version: "0.1.0", features: [] } }];
-  await assert.rejects(
-    service.change({ type: "enable" }, ANONYMOUS),
-    /m2 \(2\) runs a Holdfast without/,
-  );
-  world.blockingMembers = [{ ...blockingMember, release: undefined }];
-  await assert.rejects(addRole("a"), /m2 \(2\) has not been reached/);
-  world.blockingMembers = [];
-  await addRole("a");
-  // etcd has authentication without announcing it.
-  world.blockingMembers = [{ ...blockingMember, release: { version: "", features: [] } }];
-  await addRole("b");
-  assert.deepEqual(service.store.roleNames(), ["a", "b"]);
-});
 
 test("AuthService: a simple token stays valid while it is used, and expires when unused (AR-01)", async () => {
   const { world, service, enable } = setUp();

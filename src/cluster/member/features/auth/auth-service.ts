@@ -11,8 +11,7 @@ import {
   planGrant,
   unloweredPermissions,
 } from "#auth";
-import { formatId } from "#datadir";
-import { Code, EtcdError, errors } from "#errors";
+import { type EtcdError, errors } from "#errors";
 import type { Clock, Digests, Entropy, Logger, TokenRejection } from "#io";
 import type { Presence, Requester } from "#scheduler";
 import type { AuthRequest } from "#wire";
@@ -102,7 +101,7 @@ export interface AuthServiceOptions {
   readonly driver: { readonly nowMs: number };
   readonly proposer: Pick<Proposer, "propose">;
   readonly barrier: Pick<ReadBarrier, "readIndex">;
-  readonly negotiation: Pick<MemberNegotiation, "blockingMembers" | "hasEtcd">;
+  readonly negotiation: Pick<MemberNegotiation, "hasEtcd">;
   readonly clock: Clock;
   readonly digests: Digests;
   readonly entropy: Entropy;
@@ -309,7 +308,6 @@ export class AuthService implements MemberAuth {
   /* Changes */
 
   async change(request: AuthRequest, caller: Caller, call?: Presence): Promise<void> {
-    this.#requireSupport();
     if (request.type === "roleGrantPermission") await this.#grant(request, caller, call);
     else await this.#propose(request, caller, undefined, call);
   }
@@ -337,25 +335,6 @@ export class AuthService implements MemberAuth {
       if (error !== errors.PermissionNotGranted) throw error;
     });
     await grant();
-  }
-
-  /** Throws if a member lacks authentication: Holdfast 0.1.0 would skip auth entries. */
-  #requireSupport(): void {
-    for (const { id, name, release } of this.#options.negotiation.blockingMembers("auth")) {
-      // etcd members announce no features, but do support authentication.
-      if (name === "" || release?.version === "") continue;
-      const problem =
-        release === undefined
-          ? "has not been reached, so it may lack authentication; start it or remove it first"
-          : "runs a Holdfast without authentication; upgrade it first";
-      const message = `etcdserver: not capable: member ${name} (${formatId(id)}) ${problem}`;
-      /**
-       * A member does not support authentication, or has not been reached. Upgrade, start or remove
-       * that member before you change users or roles. The message starts with
-       * `etcdserver: not capable: member`.
-       */
-      throw new EtcdError("AuthNotSupported", Code.FAILED_PRECONDITION, message);
-    }
   }
 
   /** Proposes an auth request, and resolves to the index of its log entry. */
