@@ -32,7 +32,3 @@ test("checkRecord: detects any flipped bit and a shifted key/value boundary", ()
   const ab = recordChecksum(Buffer.from("ab"), Buffer.from("c"), 1);
   assert.notEqual(ab, recordChecksum(Buffer.from("a"), Buffer.from("bc"), 2));
 });
-
-test("checkRecord: accepts the CRC-32C of older stores", () => {
-  checkRecord("key", key, stored(crc32c(crc32c(0, key), value)), value.length);
-});

@@ -2,7 +2,7 @@
  * The checksum stored after each value, 4 bytes little-endian. It covers the key, the value and the
  * boundary between them.
  */
-import { crc32c, xxh32 } from "#base";
+import { xxh32 } from "#base";
 import { CorruptRecord } from "./errors.ts";
 import type { Table } from "./types.ts";
 
@@ -40,8 +40,6 @@ export function checkRecord(
     0;
   const found = recordChecksum(key, stored, valueBytes);
   if (found === wanted) return;
-  // Stores written by older versions use CRC-32C instead of xxHash.
-  if (crc32c(crc32c(0, key), stored, 0, valueBytes) === wanted) return;
   throw new CorruptRecord(table, Buffer.from(key), found, wanted);
 }
 
