@@ -44,8 +44,7 @@ export async function serveAgentSocket(
     const { plan, ...reply } = isRecovering ? BUSY : await handlers.check();
     if (isRecovering) return BUSY;
     if (plan === undefined) return reply;
-    // Earlier releases of `holdfast disaster` send no offer ID, so default to the latest offer.
-    const [verb, id = offered?.id] = request.split(" ");
+    const [verb, id] = request.split(" ");
     if (verb !== "recover") {
       // Use a random ID. A command that is waiting at its prompt may still confirm an offer from an
       // earlier socket or process, and that ID must not match this offer.
@@ -99,7 +98,7 @@ function refusalOf(error: unknown): DisasterCheck {
 /** Sends one request to the agent that runs on `directory`. Undefined if there is none. */
 export async function askAgent(
   directory: string,
-  request: "check" | "recover" | `recover ${number}`,
+  request: "check" | `recover ${number}`,
 ): Promise<AgentReply | undefined> {
   if (!existsSync(`${directory}/${SOCKET}`)) return undefined;
   const socket = await withSocketPath(directory, SOCKET, dial);

@@ -53,7 +53,8 @@ async function confirm(
   dialog: Dialog,
   declined: string,
 ): Promise<boolean> {
-  const isKept = offer?.kind === "keep";
+  if (offer === undefined) throw new Error("the agent or member offers no action; try again");
+  const isKept = offer.kind === "keep";
   dialog.stdout(`${text}\n`);
   const question = isKept
     ? "Keep this host's data, and discard those writes?"
@@ -62,7 +63,7 @@ async function confirm(
     dialog.stdout(declined);
     return false;
   }
-  const result = await askAgent(directory, offer === undefined ? "recover" : `recover ${offer.id}`);
+  const result = await askAgent(directory, `recover ${offer.id}`);
   if (result === undefined || result.refusal !== undefined) {
     throw new Error(result?.refusal ?? "the agent or member has stopped; start it and try again");
   }
