@@ -9,9 +9,9 @@
  * The time and revision (r) are those of the state at the end of the file. The log indices (i) are
  * the last one in a snapshot, or the first and last in a WAL file.
  *
- * `.zst` and then `.age` are appended for compression and encryption. A WAL file that cannot be
- * read in place has a fingerprint of its last entry (`_e1a2b3c4d`), which members compare with
- * their own log.
+ * `.zst` and then `.age` are appended for compression and encryption. A WAL file has a fingerprint
+ * of its last entry (`_e1a2b3c4d`), which members compare with their own log. If a name lacks it,
+ * they read the file.
  */
 export interface SnapshotFileName {
   readonly kind: "snapshot";

@@ -18,7 +18,7 @@ import { BackupStopped } from "../errors.ts";
 import { ARCHIVE_BUFFER_BYTES, COLLECT_BYTES, collectMsFor, SEGMENTS_MAX } from "../limits.ts";
 import { writeLineageFile } from "../location/lineage-files.ts";
 import { type BackupLocation, pathIn } from "../location/location.ts";
-import { isPlain, nameSegmentFile, type SegmentFileName } from "../format/names.ts";
+import { nameSegmentFile, type SegmentFileName } from "../format/names.ts";
 import type { OwnDirectory } from "../timelines/own-directory.ts";
 import { encodeNote, fingerprintOf } from "../format/segment-note.ts";
 import type { Mark, LogMarks } from "./log-marks.ts";
@@ -153,12 +153,9 @@ export class LogArchiver {
     assert(open.first - 1 === this.#archived?.index, "a WAL file must continue the archive");
     assert(index >= open.first, "the archive must only advance");
     const { encoding } = location;
-    // Add a fingerprint to the name, except for a plain file in a directory. Release 0.2.0 can read
-    // such files, but would ignore a name with a fingerprint.
-    const isReadInPlace = location.local !== undefined && isPlain(encoding);
-    const mark = !isReadInPlace && { fingerprint: await this.#fingerprintAt(last) };
+    const fingerprint = await this.#fingerprintAt(last);
     const range = { first: open.first, last: index };
-    const file = nameSegmentFile({ timeMs, revision, ...range, ...mark }, encoding);
+    const file = nameSegmentFile({ timeMs, revision, ...range, fingerprint }, encoding);
     const path = pathIn(directory, file.name);
     await own.claim(directory, path, index);
     const chunks = location.encode(this.#chunksOf(open));
