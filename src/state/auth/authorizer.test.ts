@@ -1,13 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { META_DIGEST } from "#backend";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { errors } from "#errors";
-import { type AuthRequest, emptyPutRequest, encodeStateDigest } from "#wire";
+import { type AuthRequest, emptyPutRequest } from "#wire";
 import { Authorizer } from "./authorizer.ts";
 import { bcryptHasher } from "./bcrypt.ts";
 import { applyAuthRequest } from "./changes.ts";
-import { migrateAuthMode, readAuthMode } from "./enforcement.ts";
 import { AuthStore } from "./store.ts";
 
 /** ann may write the keys from "a" to "b". */
@@ -58,23 +56,6 @@ test("Authorizer: a user's permission on a lease's keys is checked once for repe
   assert.equal(put("ann", "a", store.revision - 1), errors.AuthOldRevision);
   assert.equal(put("root", "secret"), undefined);
   assert.equal(put("ann", "a"), errors.PermissionDenied);
-});
-
-test("migrateAuthMode: enabled authentication is enforced in a store from etcd, and suspended in one from Holdfast 0.1.0", () => {
-  const modeWith = (digestIndex: number | undefined) => {
-    const backend = new MemoryBackend();
-    backend.put("auth", Buffer.from("authEnabled"), Buffer.of(1));
-    const putDigest = (index: number) =>
-      backend.put("meta", META_DIGEST, encodeStateDigest({ index, a: 0, b: 0 }));
-    if (digestIndex !== undefined) putDigest(digestIndex);
-    backend.setApplied({ index: 9, term: 1 });
-    migrateAuthMode(backend);
-    // Migrating again must keep the mode, even though the store now looks like one from 0.1.0.
-    putDigest(9);
-    migrateAuthMode(backend);
-    return readAuthMode(backend);
-  };
-  assert.deepEqual([undefined, 4, 9].map(modeWith), ["on", "on", "suspended"]);
 });
 
 test("auth changes: a plain password from etcd 3.4 → the same valid hash on every member", async () => {

@@ -1,7 +1,7 @@
 export { Authorizer } from "./authorizer.ts";
 export { parseBasicAuth } from "./basic-auth.ts";
 export { applyAuthRequest } from "./changes.ts";
-export { migrateAuthMode, readAuthMode } from "./enforcement.ts";
+export { completeAuthMode, readAuthMode } from "./enforcement.ts";
 export { AUTH_FEATURE, authFields, type AuthResult } from "./feature.ts";
 export { planGrant, unloweredPermissions } from "./grants.ts";
 export { type AuthReader, AuthStore, wirePermissions } from "./store.ts";

@@ -9,6 +9,7 @@ import type { Disk } from "#io";
 import { LINEAGE, type Lineage } from "#lineage";
 import { matches } from "#schema";
 import type { BootEpoch } from "#wire";
+import { inferLossReason } from "./migrations/loss-reason.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { type OnUnreadable, readWhole } from "./whole-file.ts";
 
@@ -75,13 +76,11 @@ export function withLoss(stored: StoredBootEpoch, loss: Loss): StoredBootEpoch {
 
 export function lossIn({ lost, lostReason, wasVoter }: StoredBootEpoch): Loss | undefined {
   if (lost === undefined) return undefined;
-  return { reason: lostReason ?? reasonOf(lost), evidence: lost, ...(wasVoter && { wasVoter }) };
-}
-
-/** Infers the quarantine reason from its description, which is all that 0.2 and older stored. */
-function reasonOf(evidence: string): Loss["reason"] {
-  if (evidence === "its data directory was empty") return "empty";
-  return evidence.startsWith("log diverges") ? "diverged" : "rolled-back";
+  return {
+    reason: lostReason ?? inferLossReason(lost),
+    evidence: lost,
+    ...(wasVoter && { wasVoter }),
+  };
 }
 
 /** The boot epoch of a member that has never started. */

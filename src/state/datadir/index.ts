@@ -89,3 +89,4 @@ export {
   readWalWrites,
 } from "./stored-writes.ts";
 export { readUsedFlags, writeUsedFlags } from "./used-flags.ts";
+export { migrateAuthMode } from "./migrations/auth-mode.ts";

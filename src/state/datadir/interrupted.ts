@@ -3,7 +3,7 @@
  * process does this before it reads a data directory.
  */
 import { type DataPlace, finishJournal, type Journal, readJournal } from "./journal.ts";
-import { finishOldConversion, finishOldMove, finishOldRecovery } from "./old-renames.ts";
+import { finishOldConversion, finishOldMove, finishOldRecovery } from "./migrations/renames.ts";
 
 /**
  * Finishes any interrupted renames, and returns the kind of operation that they belonged to. The

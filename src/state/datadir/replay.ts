@@ -13,7 +13,6 @@ import {
   type Machine,
   type MemberRecord,
 } from "#apply";
-import { migrateAuthMode } from "#auth";
 import { type Backend, shouldCommit } from "#backend";
 import { assert, unlessMalformed } from "#base";
 import { openLessor } from "#lease";
@@ -29,6 +28,7 @@ import {
   type RaftRequest,
 } from "#wire";
 import { finishCompaction } from "./finish-compaction.ts";
+import { migrateAuthMode } from "./migrations/auth-mode.ts";
 
 /** Entries to apply before yielding to the event loop. */
 const SLICE_ENTRIES = 512;

@@ -27,7 +27,8 @@ import {
   restoreSnapshot,
   type RestoreOptions,
 } from "./restore.ts";
-import { migrateAuthMode, readAuthMode } from "#auth";
+import { readAuthMode } from "#auth";
+import { migrateAuthMode } from "./migrations/auth-mode.ts";
 
 const SNAPSHOT = "/s.db";
 

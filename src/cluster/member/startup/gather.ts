@@ -1,7 +1,6 @@
 /**
  * The first step of a start: opens the files and queries the peers for the inputs of `decideStart`.
  */
-import { migrateAuthMode } from "#auth";
 import type { Backend } from "#backend";
 import {
   type DataDirectory,
@@ -18,6 +17,7 @@ import {
   SnapshotInbox,
   unmarkForced,
   writeCompat,
+  migrateAuthMode,
 } from "#datadir";
 import { EventLog } from "#integrity";
 import type { PeerReport } from "#peer-api";

@@ -5,7 +5,7 @@
  * because the format of rejoin.json has not changed and its renames can be repeated.
  */
 import { parentOf } from "#base";
-import { type Area, renameIn } from "./etcd/conversion.ts";
+import { type Area, renameIn } from "../etcd/conversion.ts";
 import {
   type DataPlace,
   type Journal,
@@ -16,12 +16,12 @@ import {
   resumeJournal,
   runJournal,
   stuck,
-} from "./journal.ts";
-import { pathsOf, entryName, QUARANTINE_MARK } from "./layout.ts";
-import { between, resumeMove, recoveryLayout, separateWalFiles } from "./move-aside.ts";
-import { unsealed } from "./sealed-file.ts";
-import { isVacant } from "./vacancy.ts";
-import { readWhole } from "./whole-file.ts";
+} from "../journal.ts";
+import { pathsOf, entryName, QUARANTINE_MARK } from "../layout.ts";
+import { between, resumeMove, recoveryLayout, separateWalFiles } from "../move-aside.ts";
+import { unsealed } from "../sealed-file.ts";
+import { isVacant } from "../vacancy.ts";
+import { readWhole } from "../whole-file.ts";
 
 type Finished = Journal["kind"] | undefined;
 
