@@ -201,8 +201,8 @@ function txn(context: RpcContext, call: ServerStream, bytes: Buffer): void {
 }
 
 /**
- * A negative revision means the current one. In a committed transaction, etcd and older releases
- * take it for a compacted revision, so it is replaced before the request is proposed.
+ * A negative revision means the current one. In a committed transaction, etcd takes it for a
+ * compacted revision, so it is replaced before the request is proposed.
  */
 function clearNegativeRevisions({ success, failure }: TxnRequest): void {
   for (const branch of [success, failure]) {

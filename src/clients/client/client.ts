@@ -186,7 +186,7 @@ export class Client {
 
   /**
    * Returns the cluster's incarnation ID: sixteen hex digits that change when the cluster is wiped
-   * or restored. Undefined for etcd, for Holdfast 0.1.0, and just after a cluster is created.
+   * or restored. Undefined for etcd, and just after a cluster is created.
    */
   async incarnation(options: CallOptions = {}): Promise<string | undefined> {
     const request = { linearizable: true };

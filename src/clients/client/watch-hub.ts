@@ -317,9 +317,8 @@ export class ClientWatchHub implements WatchHost {
       if (this.#stream === stream && isIdle) this.#create(subscription);
       return;
     }
-    // Treat "permission denied" as final only after a new token has been tried. Holdfast up to 0.4
-    // also sends that error to a watch from before `auth enable`, and etcd 3.5.0 to a watch whose
-    // token has expired.
+    // Treat "permission denied" as final only after a new token has been tried. etcd 3.5.0 also
+    // sends that error to a watch whose token has expired.
     const isDoubtful =
       isRefusal(error, "PermissionDenied") &&
       core.options.credentials !== undefined &&

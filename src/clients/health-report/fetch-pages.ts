@@ -7,8 +7,8 @@ import type { Finding } from "#runbook";
 import { type Fetched, parseClusterReport } from "#verdict";
 
 /**
- * The path of a member's details page. It is below /health so that an older member, which lacks the
- * page, returns 404 at once. Without a leader, it would not answer most other unknown paths.
+ * The path of a member's details page. It is below /health so that etcd, which lacks the page,
+ * returns 404 at once. Without a leader, it would not answer most other unknown paths.
  */
 export const DETAILS_PATH = "/health/details";
 export const LOAD_PATH = "/health/load";

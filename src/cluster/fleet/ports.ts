@@ -13,7 +13,7 @@ import type { FleetStatus } from "./status.ts";
 
 export interface AgentSettings {
   readonly hostId: string;
-  /** Whether the host id is the machine ID itself, which was the default up to 0.2.0. */
+  /** Whether the host id is the machine ID itself (see `usesMachineId` in host/storage.ts). */
   readonly usesMachineId: boolean;
   readonly name: string;
   readonly zone: string;

@@ -1,7 +1,7 @@
 /**
  * Masks confidential host IDs in the fleet's status, which the client and metrics URLs serve
- * without credentials. A host set up by release 0.2.0 uses its machine ID as its host ID, and
- * machine IDs are confidential. Pure.
+ * without credentials. A host may use its machine ID as its host ID, and machine IDs are
+ * confidential. Pure.
  */
 import type { FleetCommand } from "./plan/commands.ts";
 import type { HostRun } from "./record.ts";

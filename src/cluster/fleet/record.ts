@@ -28,7 +28,6 @@ const RECORDED_STANDBY = object({
   host: string,
   name: string,
   peerUrls: array(string),
-  /** `zone` and `seat` were added in 0.6.0. */
   zone: string.optional(),
   /**
    * Set if this host ran a voter that was removed as dead. The value is "vacant" until another
@@ -75,7 +74,7 @@ export const FLEET_RECORD = object({
   size: count,
   /**
    * The zones whose hosts may vote. An empty list allows every zone. The field is missing if voter
-   * zones were never set. Added in 0.5.0.
+   * zones were never set.
    */
   voterZones: array(string).optional(),
   /**
@@ -83,7 +82,7 @@ export const FLEET_RECORD = object({
    */
   voterZonesUntil: count.optional(),
   placements: array(PLACEMENT),
-  /** The known hosts without a member. Since 0.5.0. */
+  /** The known hosts without a member. */
   standbys: array(RECORDED_STANDBY).optional(),
   /** Ids of hosts that get no member. */
   drained: array(string),

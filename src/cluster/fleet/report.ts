@@ -7,18 +7,15 @@ import { FLEET_RECORD } from "./record.ts";
 export type MemberReport = Infer<typeof MEMBER_REPORT>;
 const MEMBER_REPORT = object({
   ...MEMBER_FIELDS,
-  /** Undefined until the cluster version is decided, and in reports of releases up to 0.2.0. */
+  /** Undefined until the cluster version is decided. */
   clusterVersion: string.optional(),
-  /**
-   * For a member imported from etcd 3.Y, the minor version Y that the member stays at. Releases up
-   * to 0.4.0 do not report it.
-   */
+  /** For a member imported from etcd 3.Y, the minor version Y that the member stays at. */
   keptMinorVersion: count.optional(),
-  /** For how long the member's pending disk writes have made no progress. Absent up to 0.4.0. */
+  /** For how long the member's pending disk writes have made no progress. */
   diskStalledMs: count.optional(),
-  /** Whether the member has a leader but completes no client requests. Absent up to 0.5.0. */
+  /** Whether the member has a leader but completes no client requests. */
   isStalled: boolean.optional(),
-  /** For how long the disk has been continuously "unwritable" or "slow". Absent up to 0.5.0. */
+  /** For how long the disk has been continuously "unwritable" or "slow". */
   diskFault: object({ kind: string, forMs: count }).optional(),
   /** The member's copy of the fleet record. Undefined until the cluster has an incarnation ID. */
   record: FLEET_RECORD.optional(),
@@ -42,7 +39,7 @@ const HOST_BACKUPS = object({
   index: count,
   /**
    * The most recent part of the backup's lineage, which identifies the writes that it contains.
-   * Absent if a release before 0.6.0 wrote the backup or sent this report.
+   * Absent if the backup has no lineage file.
    */
   lineage: LINEAGE.optional(),
   /** Whether the backup location is of a kind that hosts share, such as a bucket. */
@@ -56,7 +53,7 @@ export const HOST_REPORT = object({
   ...HOST_FIELDS,
   id: string,
   zone: string,
-  /** The host's --voter-zones. Absent up to 0.4.0; those releases do not support voter zones. */
+  /** The host's --voter-zones. */
   voterZones: array(string).optional(),
   version: string,
   /** Peer URLs of earlier runs on this data directory, to tell a moved host from a clone. */
@@ -86,14 +83,11 @@ export const HOST_REPORT = object({
    * no host creates an empty cluster.
    */
   backupsError: string.optional(),
-  /** The newest state in the host's backups. Absent up to 0.4.0. */
+  /** The newest state in the host's backups. */
   newest: HOST_BACKUPS.optional(),
   /** One peer URL of each host that this host reaches. */
   neighbors: array(string),
-  /**
-   * The --join hosts that do not respond. Filled in only while this host has no cluster. Releases
-   * up to 0.2.0 do not report it.
-   */
+  /** The --join hosts that do not respond. Filled in only while this host has no cluster. */
   silent: array(string).optional(),
   /**
    * The --join entries whose number of hosts is not known yet. Filled in only while this host has
@@ -102,9 +96,9 @@ export const HOST_REPORT = object({
   unresolved: array(string).optional(),
   /** Directories with former member data that the host has moved aside. */
   setAside: array(string),
-  /** Why a host without a member could not run one, as its health report says. Since 0.5.0. */
+  /** Why a host without a member could not run one, as its health report says. */
   unfit: string.optional(),
-  /** Whether a restart would fail, because a required file is unusable. Since 0.5.0. */
+  /** Whether a restart would fail, because a required file is unusable. */
   cannotRestart: boolean.optional(),
   /** What the host is waiting for, if anything, as a message for the operator. */
   note: string.optional(),

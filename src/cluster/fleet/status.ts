@@ -52,7 +52,7 @@ export interface FleetStatus {
   readonly failureTolerance: number;
   /**
    * The failure tolerance by zone. Empty unless all healthy voters have a zone. Missing if no
-   * member responds, and before 0.3.0.
+   * member responds.
    */
   readonly zones?: readonly ZoneTolerance[];
   readonly hosts: readonly HostStatus[];

@@ -18,7 +18,6 @@ export function zoneFindings(
       .filter((host) => isSameCluster(host.cluster, cluster) && is(host))
       .map(({ name }) => name);
   const members = namesWhere(({ zone }) => zone === "" && stored.length > 0);
-  // Older releases do not report --voter-zones, and are treated as matching.
   const differing = namesWhere(
     ({ voterZones = stored }) => voterZones.toSorted().join() !== stored.toSorted().join(),
   );

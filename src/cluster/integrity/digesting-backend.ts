@@ -31,7 +31,9 @@ import { EffectLog } from "./effect-log.ts";
 import { StateChain } from "./state-chain.ts";
 
 const SCRUB_PROGRESS = "finishedCompactRev";
-/** Rows of table `cluster` that members of earlier releases do not write. */
+/**
+ * Rows of table `cluster` that a member may lack, depending on the program that applied its log.
+ */
 const OPTIONAL_ROWS = [
   CLUSTER_ORIGIN,
   CLUSTER_ANCESTRY,

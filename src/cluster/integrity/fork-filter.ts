@@ -51,10 +51,7 @@ const TIMELINE_REPORT = object({
   wasRolledBack: boolean.optional(),
 });
 
-/**
- * Parses a peer's timeline report. Returns undefined if there is none, as with etcd and releases
- * before 0.6.0.
- */
+/** Parses a peer's timeline report. Returns undefined if there is none, as with etcd. */
 export function parseTimelineReport(json: string | undefined): TimelineReport | undefined {
   return json === undefined ? undefined : parseAs(TIMELINE_REPORT, json);
 }

@@ -35,7 +35,7 @@ export function encodeVoterLists(lists: readonly VoterList[]): Buffer {
   return Buffer.from(JSON.stringify(lists, hex));
 }
 
-/** Returns no list for a peer that runs 0.7.0 or older. */
+/** Returns no list if the bytes hold none. */
 export function decodeVoterLists(bytes: Buffer): VoterList[] {
   return (parseAs(ENCODED, bytes.toString()) ?? []).map(({ index, voters }) => ({
     index,

@@ -173,8 +173,8 @@ export class ForwardedRequests {
 
   async prepareRemoval(): Promise<void> {
     const answer = await this.#request({ method: "POST", target: PREPARE_REMOVAL_TARGET });
-    // Accept a 404. Members that run etcd or a release up to 0.5.0 lack this route, and are removed
-    // without first finishing their writes.
+    // Accept a 404. Members that run etcd lack this route, and are removed without first finishing
+    // their writes.
     if (answer.status !== 200 && answer.status !== 404) throw unexpected(answer);
   }
 

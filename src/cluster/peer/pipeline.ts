@@ -177,7 +177,7 @@ export class Pipeline {
 
 /**
  * Whether a response says that this member was removed: 410 (PE-20), or 403 (PE-23) with "removed".
- * Holdfast up to 0.7.0 also responds with 403 to a message for another member.
+ * Any other 403 may come from a proxy or another member.
  */
 export function isRemoval(status: number, text: string): boolean {
   return status === 410 || (status === 403 && text.includes("removed"));

@@ -71,7 +71,7 @@ async function fetchReport(options: FetchOptions, url: string): Promise<PeerRepo
   };
 }
 
-/** Reads the report's fields that were added in release 0.3. Empty for older peers. */
+/** Reads what a Holdfast member reports about its data. Empty for etcd. */
 function additionsOf(headers: HttpHeaders): Partial<PeerReport> {
   const holdsData = headers[HEADER.holdsData];
   if (holdsData === undefined) return {};

@@ -222,7 +222,7 @@ export class SnapshotSender {
     const text = body.toString("latin1").trim();
     if (answer.status !== 200) throw new Error(statusText(answer.status, text));
     // Check again that the peer accepts compressed values. It may have restarted since the transfer
-    // began, possibly with an earlier release.
+    // began, possibly as etcd.
     if (hasCompressedValues && !takesCompressedStores(answer.headers)) {
       throw new SnapshotRejected("the peer no longer accepts compressed values");
     }

@@ -28,12 +28,12 @@ export const SUCCESSION_FIELDS = {
   copiedFrom: CLUSTER_REF.optional(),
   /**
    * A peer URL of each member from before a recovery. Used to detect a second, independent recovery
-   * on one of those members' hosts. Since 0.7.0.
+   * on one of those members' hosts.
    */
   formerUrls: array(string).optional(),
   /**
    * The predecessors that the operator was shown as another side. They give way even if they serve
-   * clients. Absent up to 0.7.0.
+   * clients.
    */
   chosenOver: array(CLUSTER_REF).optional(),
 };
@@ -59,7 +59,7 @@ export const MEMBER_FIELDS = {
   revision: count,
   /** Whether the member serves clients and is not quarantined. */
   isServing: boolean,
-  /** Whether the member's disk was rolled back, which bars it from voting. Absent up to 0.4.0. */
+  /** Whether the member's disk was rolled back, which bars it from voting. */
   hasLostData: boolean.optional(),
   /** For a replica that has caught up at least once: the time since it was last up to date. */
   lagMs: count.optional(),
@@ -70,12 +70,12 @@ export const MEMBER_FIELDS = {
   removed: array(hexId),
   /**
    * Whether the member refuses clients because the cluster has split and the other side serves
-   * them. Since 0.7.0.
+   * them.
    */
   isFenced: boolean.optional(),
-  /** Whether the member's cluster began with a restore and has had no write since. Since 0.7.0. */
+  /** Whether the member's cluster began with a restore and has had no write since. */
   isJustRestored: boolean.optional(),
-  /** Whether the member's cluster began with a restore or a recovery. Absent up to 0.7.0. */
+  /** Whether the member's cluster began with a restore or a recovery. */
   isRestored: boolean.optional(),
   /** Whether the member has been serving clients, so that a side that starts now must wait. */
   isIncumbent: boolean,
@@ -96,7 +96,7 @@ const STORED_MEMBER = object({
   memberId: hexId,
   /** The member's peer URLs according to the member list in its own data. */
   peerUrls: array(string),
-  /** One peer URL of each member in that list. Absent up to 0.7.0. */
+  /** One peer URL of each member in that list. */
   memberUrls: array(string).optional(),
 });
 
@@ -105,7 +105,7 @@ export const HOST_FIELDS = {
   peerUrls: array(string).assert((urls) => urls.length > 0),
   /**
    * Peer URLs that the host saved while it had a different address. The host does not use them,
-   * because the changed address may mean that it is a copy of another host. Absent up to 0.4.0.
+   * because the changed address may mean that it is a copy of another host.
    */
   unconfirmed: array(string).optional(),
   /**
@@ -118,13 +118,11 @@ export const HOST_FIELDS = {
   hasData: boolean,
   /** The member whose data is on the host's disk. Set only while that member is not running. */
   stored: STORED_MEMBER.optional(),
-  /** Whether the member in `stored` is being started. Absent up to 0.3.0. */
+  /** Whether the member in `stored` is being started. */
   isOpening: boolean.optional(),
-  /**
-   * The path of the WAL directory, if it holds a WAL but the data directory is empty. Since 0.6.0.
-   */
+  /** The path of the WAL directory, if it holds a WAL but the data directory is empty. */
   orphanedWal: string.optional(),
-  /** The writes that the host knows to be committed. Absent up to 0.5.0, or if unreadable. */
+  /** The writes that the host knows to be committed. Absent if unreadable. */
   lineage: LINEAGE.optional(),
   /**
    * All writes in the log, including uncommitted writes. Set only if the member has no leader and

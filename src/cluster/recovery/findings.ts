@@ -29,7 +29,7 @@ interface Holder {
 
 /**
  * The finding of a member that has met `peers` on another timeline in Raft. The hosts' facts also
- * tell who serves and why, but members up to 0.6.0 serve none.
+ * tell who serves and why, but may not have arrived yet.
  */
 export function metForkFinding(
   own: Holder,

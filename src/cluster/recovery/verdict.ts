@@ -190,7 +190,7 @@ function leaveFor(
   // a removal only if they have the removed member's writes, so it is safe to go ahead.
   const isUnseen =
     successor === undefined ? self.servers.length === 0 : successor.omitsLineage === true;
-  // If lineages are unavailable, trust the removal or the operator's choice, as 0.5.0 did.
+  // If lineages are unavailable, trust the removal or the operator's choice.
   const permit = permitToDiscard(own, isUnseen ? EMPTY_LINEAGE : successor?.lineage, "allow");
   if (permit !== undefined) return { kind: "leave", reason, permit, successor };
   // Just after a removal, the successor's report may predate this member's last write. That also

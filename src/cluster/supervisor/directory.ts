@@ -43,8 +43,8 @@ interface FactsRequest {
 }
 
 /**
- * Fetches the facts of the host at `url`. Resolves to undefined if etcd or an old release runs
- * there. Rejects if nothing responds in time.
+ * Fetches the facts of the host at `url`. Resolves to undefined if etcd runs there. Rejects if
+ * nothing responds in time.
  */
 export type FactsTransport = (
   url: string,
@@ -52,7 +52,7 @@ export type FactsTransport = (
 ) => Promise<{ readonly facts: HostFacts; readonly run: string | undefined } | undefined>;
 
 export interface Answer {
-  /** The last response at a URL. "server" is etcd or an old release. */
+  /** The last response at a URL. "server" is one that has no facts, such as etcd. */
   readonly found: HostFacts | "server" | undefined;
   /** When that response was requested (monotonic clock). */
   readonly askedMs: number;
@@ -118,7 +118,7 @@ export class PeerDirectory {
     return [...hosts.values()];
   }
 
-  /** The URLs at which etcd or an old release runs. */
+  /** The URLs at which a server without facts runs, such as etcd. */
   servers(): string[] {
     return [...this.#answers].flatMap(([url, { found, errors }]) =>
       found === "server" && errors.length === 0 ? url : [],

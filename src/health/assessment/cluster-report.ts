@@ -33,7 +33,7 @@ export type LinkReport = Infer<typeof LINK>;
 const LINK = object({
   id: hexId,
   isConnected: boolean,
-  /** Why the member's last dial failed, if it is not connected. Absent up to 0.7.0. */
+  /** Why the member's last dial failed, if it is not connected. */
   error: string.optional(),
   roundTripSeconds: number.optional(),
   /** The peer's clock minus the reporting member's clock. */
@@ -45,13 +45,11 @@ const MEMBER_STATE = object({
   id: hexId,
   /** Why the member's /health check fails. Missing if the check passes. */
   failure: string.optional(),
-  /**
-   * Whether the member has stopped applying committed entries, as with a hung disk. Since 0.6.0.
-   */
+  /** Whether the member has stopped applying committed entries, as with a hung disk. */
   isNotApplying: boolean.optional(),
   /**
-   * The member's Raft and storage status. Missing if the member runs an older release and has had
-   * no leader since it started.
+   * The member's Raft and storage status. Missing if the member runs etcd and has had no leader
+   * since it started.
    */
   status: object({
     /** The etcd version that the member reports. */
@@ -88,7 +86,7 @@ const MEMBER_STATE = object({
   peerUrls: array(string).optional(),
 });
 
-/** The part of a health report that the host's agent provides. Since 0.6.0. */
+/** The part of a health report that the host's agent provides. */
 export type AgentState = Infer<typeof AGENT_STATE>;
 const AGENT_STATE = object({
   /** The names of the hosts that respond to this agent. */
@@ -126,7 +124,7 @@ export const HEALTH_REPORT = {
   /** The state of the host's member. Missing on a standby, which has no member. */
   member: MEMBER_STATE.optional(),
   agent: AGENT_STATE.optional(),
-  /** On a standby: the client URLs that its member would advertise. Since 0.6.0. */
+  /** On a standby: the client URLs that its member would advertise. */
   clientUrls: array(string).optional(),
   /**
    * Findings that keep the member from taking part in the cluster normally. Anyone may read these.
@@ -178,7 +176,7 @@ const REPORTED_MEMBER = object({
 export type ReportedStandby = Infer<typeof REPORTED_STANDBY>;
 const REPORTED_STANDBY = object({
   ...HOST,
-  /** The standby's peer URLs. Since 0.7.0. */
+  /** The standby's peer URLs. */
   peerUrls: array(string).optional(),
   /** Whether the host ran a voter that the fleet removed because it stayed down. */
   wasVoter: boolean.optional(),

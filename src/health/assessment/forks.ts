@@ -1,6 +1,6 @@
 /**
  * Merges the hosts' findings about a fork. No single finding need list all hosts: a host may not
- * reach all, and older releases do not list the other hosts on their side.
+ * reach all.
  */
 import { diagnose, type Finding, type Place } from "#runbook";
 import { array, boolean, count, matches, object, string } from "#schema";

@@ -23,7 +23,7 @@ const PERIOD_MS = 10_000;
 const AGE_MS_MAX = 3 * PERIOD_MS;
 
 export interface KnownMember extends Omit<ReportedMember, "report" | "absence"> {
-  /** The release that the member ran when it was last connected, such as "Holdfast 0.4.0". */
+  /** The release that the member ran when it was last connected, such as "Holdfast 0.8.0". */
   readonly release: string | undefined;
 }
 

@@ -18,7 +18,7 @@ export interface Finding {
   readonly action: string;
   /** Shell commands that carry out `action`, in order. Missing if commands cannot do it. */
   readonly commands?: readonly string[];
-  /** The facts that the texts were made from. Missing in the findings of releases before 0.5. */
+  /** The facts that the texts were made from. */
   readonly parameters?: Readonly<Record<string, unknown>>;
   /** Set if the finding describes work in progress, which finishes without an operator. */
   readonly isProgress?: true;

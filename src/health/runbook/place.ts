@@ -8,7 +8,7 @@ export interface Place {
   readonly runner: (typeof RUNNERS)[number];
   /** Whether the host runs `holdfast agent`. */
   readonly isFleet: boolean;
-  /** The pod's namespace. Releases before 0.6.0 do not report it. */
+  /** The pod's namespace. */
   readonly namespace?: string | undefined;
 }
 

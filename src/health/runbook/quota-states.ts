@@ -19,8 +19,8 @@ const WARN_ONLY_RISK = "nothing is refused while the quota is warn-only";
 
 export const QUOTA_STATES = {
   /**
-   * A member runs etcd or a Holdfast release before 0.3.0, and so cannot enforce prefix and user
-   * quotas. It does not receive log entries while such a quota is set.
+   * A member runs etcd, and so cannot enforce prefix and user quotas. It does not receive log
+   * entries while such a quota is set.
    */
   "member-lacks-quotas": related(
     { explains: VOTER_EFFECTS },

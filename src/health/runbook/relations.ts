@@ -94,8 +94,7 @@ export type RelationsOf = (parameters: Readonly<Record<string, unknown>>) => Rel
 
 /**
  * Attaches cause-and-effect relations to `row`, the function that builds a finding's texts.
- * Relations are looked up by finding code, so they also apply to findings that older releases
- * report.
+ * Relations are looked up by finding code, so they also apply to findings that other hosts report.
  */
 export function related<Facts>(
   relations: Relations | RelationsOf,

@@ -24,10 +24,7 @@ export const REPORT_STATES = {
           : "run `holdfast health` where its client URL can be reached, and read its log",
       ),
   ),
-  /**
-   * Some checks were skipped, because a host runs etcd or a Holdfast release before 0.5. Neither
-   * provides a health report.
-   */
+  /** Some checks were skipped, because a host runs etcd, which provides no health report. */
   "partly-checked": ({ release }: Facts<{ release: string }>) =>
     warning(
       `it runs ${release}, which provides no health report, so its disk, memory, files and ` +

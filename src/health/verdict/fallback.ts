@@ -1,4 +1,4 @@
-/** Builds a substitute health report for etcd and Holdfast before 0.5, which provide none. */
+/** Builds a substitute health report for etcd, which provides none. */
 import type { HealthReport, LinkReport, MemberState } from "#assessment";
 import type { MemberStatus } from "./answers.ts";
 import type { MetricsPage } from "./metrics-page.ts";
@@ -70,8 +70,8 @@ function linksOf(metrics: MetricsPage): LinkReport[] {
 }
 
 /**
- * The round-trip time to the peer `id`. etcd and Holdfast up to 0.2.0 expose only a histogram, so
- * for them this is the mean since the process started.
+ * The round-trip time to the peer `id`. etcd exposes only a histogram, so for etcd this is the mean
+ * since the process started.
  */
 function roundTripOf(metrics: MetricsPage, id: string): number | undefined {
   const of = (name: string): number => metrics.sumWhere(name, "To", id);

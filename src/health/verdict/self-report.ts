@@ -23,9 +23,7 @@ export interface SelfReport extends Listed {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/**
- * Parses /health/details. Undefined for etcd and Holdfast 0.1, whose responses have no findings.
- */
+/** Parses /health/details. Undefined for etcd, whose responses have no findings. */
 export function parseSelfReport(page: string): SelfReport | undefined {
   const { clusterId, revision, members, findings, warnings, needs } = parseJsonObject(page) ?? {};
   if (!isId(clusterId) || typeof revision !== "number") return undefined;

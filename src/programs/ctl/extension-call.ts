@@ -1,4 +1,4 @@
-/** Calls to the gRPC methods that etcd and older releases do not have. */
+/** Calls to the gRPC methods that etcd does not have. */
 import { CliError, Exit } from "#cli";
 import { ClientError, type UnaryMethod } from "#client";
 import { Code } from "#errors";

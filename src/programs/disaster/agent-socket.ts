@@ -29,7 +29,7 @@ export interface AgentHandlers {
 }
 
 export interface AgentReply extends Pick<DisasterCheck, "refusal" | "text"> {
-  /** The proposed action. Sending its `id` back confirms exactly the plan shown. Since 0.6.0. */
+  /** The proposed action. Sending its `id` back confirms exactly the plan shown. */
   readonly offer?: Pick<DisasterPlan, "isContested" | "kind"> & { readonly id: number };
 }
 

@@ -72,7 +72,7 @@ interface Row {
   readonly revision: number;
   readonly keys: number;
   readonly members: readonly string[];
-  /** The IDs of the members that were replicas. Absent before 0.5.0. */
+  /** The IDs of the members that were replicas. A stored mark may lack them. */
   readonly replicas?: readonly string[];
   readonly keptDirectory: string;
   readonly keptWalDirectory?: string;

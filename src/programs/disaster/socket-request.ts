@@ -8,7 +8,7 @@ import { rm } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { entryName, pathsOf } from "#datadir";
 
-/** How long to wait for the socket. etcd and earlier releases never open it. */
+/** How long to wait for the socket. etcd never opens it. */
 const WAIT_MS = 3_000;
 const POLL_MS = 50;
 const RENEW_MS = 1_000;

@@ -58,14 +58,14 @@ export interface PeerMember {
 
 /** The version, features and settings that a member announces to its peers. */
 export interface PeerRelease {
-  /** The Holdfast version, such as "0.3.0"; empty for etcd. */
+  /** The Holdfast version, such as "0.8.0"; empty for etcd. */
   readonly version: string;
   /**
    * The features that the peer supports; empty for etcd. A newer peer may list features that this
    * release does not know.
    */
   readonly features: readonly string[];
-  /** The member's --zone. Missing if it has none, and before Holdfast 0.3. */
+  /** The member's --zone. Missing if it has none. */
   readonly zone?: string;
   /** The member was started with --replica. */
   readonly isReplica?: true;
@@ -97,21 +97,21 @@ export interface PeerReport {
   readonly id: bigint;
   readonly members: readonly PeerMember[];
   readonly isHoldfast: boolean;
-  /** The leader's ID; 0n if unknown. etcd and Holdfast 0.1 only reveal whether they are leader. */
+  /** The leader's ID; 0n if unknown. etcd only reveals whether it is the leader. */
   readonly leader: bigint;
   readonly isLeader: boolean;
   /**
-   * The random ID of the cluster's bootstrap. Undefined for etcd, for Holdfast 0.1, and for a
-   * member that has no data.
+   * The random ID of the cluster's bootstrap. Undefined for etcd, and for a member that has no
+   * data.
    */
   readonly incarnation: string | undefined;
-  /** The store's key count and revision. Undefined for etcd and Holdfast 0.1. */
+  /** The store's key count and revision. Undefined for etcd. */
   readonly data: { readonly keys: number; readonly revision: number } | undefined;
   /** Former ids of members whose automatic replacement has not finished. */
   readonly replacing: readonly bigint[];
   /**
-   * Whether the cluster started empty or from a snapshot. Releases before 0.3 report neither this
-   * field nor the fields below.
+   * Whether the cluster started empty or from a snapshot. etcd reports neither this field nor the
+   * fields below.
    */
   readonly origin?: ClusterOrigin | undefined;
   /** Whether the member has ever stored a key, lease, user or role. */
@@ -120,14 +120,14 @@ export interface PeerReport {
   readonly tokenIds?: readonly string[] | undefined;
   /** The etcd minor version of the data that the member imported from etcd, if any. */
   readonly keptMinorVersion?: number | undefined;
-  /** The incarnation that the cluster was recovered or restored from. Since 0.5.0. */
+  /** The incarnation that the cluster was recovered or restored from. */
   readonly parent?: string | undefined;
   /**
    * The most recent part of the member's lineage (the summary of its writes; see #lineage), as
-   * JSON. Since 0.6.0.
+   * JSON.
    */
   readonly lineage?: string | undefined;
-  /** The IDs, in hex, of the members whose last start had --join-incarnation. Since 0.8.0. */
+  /** The IDs, in hex, of the members whose last start had --join-incarnation. */
   readonly joinFlags?: readonly string[] | undefined;
 }
 
@@ -171,7 +171,7 @@ export interface LostMember {
   readonly isLearner: boolean;
   /**
    * If true, the replacement fails with `MemberNotLearner` if the member has been promoted to a
-   * voter. Releases before 0.3 never set it.
+   * voter.
    */
   readonly staysLearner?: boolean;
 }
@@ -239,7 +239,7 @@ export interface PeerNetwork {
   hashKv(id: bigint, revision: number): Promise<PeerHash>;
   /**
    * Fetches the summary of the writes of member `id` (see `PeerHandler.timeline`). Resolves to
-   * undefined if the member runs etcd or a release before 0.6.
+   * undefined if the member runs etcd.
    */
   timeline?(id: bigint): Promise<string | undefined>;
   /** Asks member `id` to replace `lost`. Absent if the network does not support that. */
@@ -250,7 +250,7 @@ export interface PeerNetwork {
   prepareRemoval(id: bigint): Promise<void>;
   /**
    * Opens a connection for forwarding client calls to member `id`, and passes it to `accept`.
-   * Resolves to false if that member runs etcd or a release before 0.7.0.
+   * Resolves to false if that member runs etcd.
    */
   connectForCalls(id: bigint, accept: (connection: Connection) => void): Promise<boolean>;
   /** Waits briefly for queued messages to be sent, then closes all connections. */

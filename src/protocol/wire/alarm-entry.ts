@@ -1,4 +1,4 @@
-/** Encodes alarm log entries, and controls whether etcd and older releases apply or skip them. */
+/** Encodes alarm log entries, and controls whether etcd applies or skips them. */
 import { ByteReader, type ByteWriter, unlessMalformed } from "#base";
 import {
   decodeAlarmRequest,
@@ -12,7 +12,7 @@ import { marshal } from "./marshal.ts";
 import { AlarmAction, type AlarmRequest, AlarmType, type Entry, EntryType } from "./messages.ts";
 
 const ALARM_FIELD = 10;
-/** Field numbers for alarm requests that etcd and releases before 0.3.0 must skip. */
+/** Field numbers for alarm requests that etcd must skip. */
 const OPTIONAL_ALARM_FIELD = 2004;
 const REWRITTEN_ALARM_FIELD = 2005;
 

@@ -49,14 +49,14 @@ export function isHiddenFromEtcd({ isScoped }: AlarmMember): boolean {
 }
 
 /**
- * Bytes appended to a stored alarm to make older releases skip it. They repeat the alarm's type
- * field with the value NONE, and in protobuf the last value wins.
+ * Bytes appended to a stored alarm to mark it as optional. They repeat the alarm's type field with
+ * the value NONE, and in protobuf the last value wins.
  */
 export const OPTIONAL_ALARM_SUFFIX = Buffer.from([16, AlarmType.NONE]);
 
 /**
- * If a stored alarm is marked for older releases to skip (OPTIONAL_ALARM_SUFFIX), returns its bytes
- * without that mark. Otherwise returns undefined.
+ * If a stored alarm is marked as optional (OPTIONAL_ALARM_SUFFIX), returns its bytes without that
+ * mark. Otherwise returns undefined.
  */
 export function optionalAlarmIn(row: Buffer): Buffer | undefined {
   const at = -OPTIONAL_ALARM_SUFFIX.length;

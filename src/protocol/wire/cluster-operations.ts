@@ -47,7 +47,7 @@ export interface MemberAttributesSet extends Partial<Record<RecordName, string>>
   waived?: string;
 }
 
-/** The tag of the `waived` field, which etcd and Holdfast up to 0.5 skip. */
+/** The tag of the `waived` field, which etcd skips. */
 const WAIVED_TAG = 111 * 8 + 2;
 
 export const MEMBER_ATTRIBUTES_CODEC = entryCodec<MemberAttributesSet>(

@@ -182,7 +182,7 @@ export const LEASE_GRANT_CODEC = entryCodec(
 
 /**
  * The tag of a field that marks a lease revocation as caused by expiry, and not by a client. etcd
- * and releases before 0.6.0 ignore this field.
+ * ignores this field.
  */
 const EXPIRY_TAG = 100 * 8;
 

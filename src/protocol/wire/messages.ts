@@ -186,9 +186,8 @@ export interface AlarmRequest {
   /** Whether the alarm affects only member `memberId`, rather than the whole cluster. */
   isScoped?: boolean;
   /**
-   * Marks a member-scoped alarm that etcd and Holdfast before 0.3.0 skip. Members may safely differ
-   * in whether they have it, because it affects neither writes nor the hash that members compare.
-   * Set only in log entries.
+   * Marks a member-scoped alarm that etcd skips. Members may safely differ in whether they have it,
+   * because it affects neither writes nor the hash that members compare. Set only in log entries.
    */
   isOptional?: boolean;
 }

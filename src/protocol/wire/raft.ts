@@ -259,16 +259,16 @@ function readSnapshot(reader: ByteReader, snapshot: Snapshot): void {
 
 /* Message */
 
-// Do not reuse field 2004 of raftpb.Message: releases up to 0.5.0 send it.
-/** Field 2005 of raftpb.Message, a string that etcd and Holdfast 0.1 skip. */
+// Field 2004 of raftpb.Message is reserved.
+/** Field 2005 of raftpb.Message, a string that etcd skips. */
 const INCARNATION_TAG = (2005 << 3) | 2;
-/** Field 2006 of raftpb.Message, packed varints that etcd and Holdfast up to 0.3 skip. */
+/** Field 2006 of raftpb.Message, packed varints that etcd skips. */
 const DISCONNECTED_TAG = (2006 << 3) | 2;
-/** Field 2010 of raftpb.Message, a string that etcd and Holdfast up to 0.5 skip. */
+/** Field 2010 of raftpb.Message, a string that etcd skips. */
 const TIMELINE_TAG = (2010 << 3) | 2;
-/** Field 2011 of raftpb.Message, a bool that etcd and Holdfast up to 0.6 skip. */
+/** Field 2011 of raftpb.Message, a bool that etcd skips. */
 const TAKES_BOUND_TAG = 2011 << 3;
-/** Field 2012 of raftpb.Message, a varint that etcd and Holdfast up to 0.6 skip. */
+/** Field 2012 of raftpb.Message, a varint that etcd skips. */
 const READ_TERM_TAG = 2012 << 3;
 
 export function emptyRaftMessage(): Message {

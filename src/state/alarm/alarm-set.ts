@@ -5,9 +5,9 @@
  * alarm for any member ID, though, so the set has a limit (ALARMS_MAX). The limit is part of the
  * state machine: every member rejects the same entry.
  *
- * An alarm is "optional" if older releases skip it, and "required" otherwise. Optional alarms are
- * kept apart and never affect required alarms. Those must follow the rules of release 0.1.0, or
- * entries already in a log would apply differently.
+ * An alarm is "optional" if etcd skips it, and "required" otherwise. Optional alarms are kept apart
+ * and never affect required alarms. Those must follow the rules of release 0.1.0, or entries
+ * already in a log would apply differently.
  *
  * Covers MA-01 and MA-02. Each row of the `alarm` table has an encoded AlarmMember as its key, and
  * an empty value.
@@ -95,7 +95,7 @@ export function openAlarms(backend: Backend): AlarmSet {
 
 /**
  * The alarms whose keys in the `alarm` table end with `suffix`. The suffix separates optional
- * alarms, which older releases skip, from required alarms.
+ * alarms, which etcd skips, from required alarms.
  */
 class AlarmRows {
   /** Invariant: this list holds exactly the alarms in the table's rows, without duplicates. */

@@ -1,7 +1,8 @@
 /**
  * Evaluates a transaction's comparisons (TX-05 to TX-08). Holdfast refuses a comparison with an
- * unknown target or operator, but etcd and older releases can commit one. It must then do what it
- * does there: an unknown target has equal operands, and an unknown operator is true (DV-12).
+ * unknown target or operator, but etcd can commit one, and a stored log may hold one. It must then
+ * do what it does there: an unknown target has equal operands, and an unknown operator is true
+ * (DV-12).
  */
 import type { Sliced, WorkBudget } from "#base";
 import type { RecordRef } from "#mvcc";

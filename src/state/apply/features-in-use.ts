@@ -4,9 +4,8 @@
  * only later. A member that was downgraded in between would otherwise serve without a feature that
  * is in use, or stop because of a feature that is no longer used.
  *
- * The record is not part of the state digest, so members of earlier releases can skip this step. An
- * updated record is marked `isAmended`, which makes the leader replicate a complete record for
- * those members.
+ * The record is not part of the state digest, so etcd members can skip this step. An updated record
+ * is marked `isAmended`, which makes the leader replicate a complete record for those members.
  */
 import { parseJsonObject, stringsOf } from "#base";
 import { NEGOTIATED_FEATURES, type States } from "./stored-features.ts";

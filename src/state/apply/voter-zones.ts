@@ -1,8 +1,8 @@
 /**
  * Registers voter zones (the zones whose hosts may become voters) as a feature that every member
- * must support before it is used. The zones are a field of the fleet record, which every release
- * stores. But a leader before 0.5.0 ignores the field, and would promote or remove the replicas in
- * the other zones.
+ * must support before it is used. The zones are a field of the fleet record, which has no kind of
+ * entry of its own. But a leader that ignores the field would not keep the replicas in the other
+ * zones as they are.
  */
 import { parseJsonObject, stringsOf } from "#base";
 import type { StoredFeature } from "#feature";

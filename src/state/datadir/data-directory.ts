@@ -51,7 +51,7 @@ export async function prepareDataDirectory(
   }
   await checkFormat(disk, paths, { repairs: true });
   // Finally, create the guard that keeps etcd from starting on this directory. If it came first, a
-  // crash could leave only the guard, which earlier releases would mistake for etcd's data.
+  // crash could leave only the guard, and no format file to say whose directory this is.
   await guardAgainstEtcd(disk, root);
   return paths;
 }

@@ -3,12 +3,11 @@
  * into an empty store and append to it.
  *
  * The guard is a directory at `member/snap/db`. etcd opens that path before it reads the WAL, and
- * exits. The guard moves with `member`, and the export of earlier releases sets it aside too.
+ * exits. The guard moves with `member`.
  *
  * While files are being renamed, the guard may be out of place, so the file `<data>/proxy` serves
  * as a temporary guard. etcd mistakes it for v2 proxy data, and exits. That file cannot be
- * permanent: it would keep blocking etcd after an export by an earlier release, or after kubeadm's
- * rollback, which replaces only `member`.
+ * permanent: it would keep blocking etcd after kubeadm's rollback, which replaces only `member`.
  */
 import { ignoring, parentOf } from "#base";
 import type { Disk } from "#io";
@@ -65,8 +64,8 @@ export async function guardAgainstEtcd(disk: Disk, root: string): Promise<void> 
   const { etcdStore: path, member, snapshots } = pathsOf(root);
   const found = await findEtcdStore(disk, root);
   if (found === "file") {
-    // Move etcd's database file aside. It was created when etcd was started on the data of an
-    // earlier Holdfast release, which had no guard.
+    // Move etcd's database file aside. It was created when etcd was started on Holdfast data that
+    // had no guard.
     let aside = `${snapshots}/${entryName("strayEtcdStore")}`;
     while (await disk.exists(aside)) aside += "+";
     await disk.rename(path, aside);

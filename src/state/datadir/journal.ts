@@ -7,7 +7,7 @@
  * next start performs the remaining renames.
  *
  * Paths are relative, so a directory that was moved or copied is finished where it is now. etcd
- * refuses to start meanwhile (etcd-guard.ts), and so do earlier releases (layout.ts).
+ * refuses to start meanwhile (etcd-guard.ts).
  */
 import { assert, parentOf } from "#base";
 import type { Disk } from "#io";
@@ -52,8 +52,8 @@ interface StoredJournal extends Journal {
 }
 
 /**
- * The first line of the journal file. Releases up to 0.5.0 cannot finish a journal; this line makes
- * the file fail their checksum test, so they refuse to start. Its length is part of the format.
+ * The first line of the journal file. It tells the file from the format of 0.5.0 and older
+ * (migrations/renames.ts). Its length is part of the format.
  */
 const HEADER = Buffer.from("Do not remove this file. Start a Holdfast newer than 0.5.0 here.\n");
 

@@ -66,7 +66,7 @@ const ROWS = {
   strayEtcdStore: ["member/snap/db.left-by-etcd*", "datadir", "refuses", "keeps", "moves"],
   wal: [`member/${wal}/`, "wal", "refuses", "keeps", "moves"],
 
-  // The journal keeps this name because earlier releases refuse to open a directory that has it.
+  // Despite its name, the journal also covers moves and recoveries.
   journal: ["conversion.json", "datadir", "refuses", "removes", "removes"],
   guardStandIn: ["proxy", "datadir", "refuses", "removes", "removes"],
   rejoin: ["rejoin.json", "member", "refuses", "refuses", "moves"],

@@ -55,8 +55,8 @@ export class OldCluster {
   }
 
   /**
-   * Which writes the snapshot holds. Writes applied by etcd or by an earlier release were not
-   * recorded, so none of the lineage's spans covers them.
+   * Which writes the snapshot holds. None of the spans covers writes that were applied without a
+   * lineage, as by etcd.
    */
   get lineage(): Lineage {
     return LineageRecorder.open({

@@ -7,8 +7,9 @@ import { type Lineage, type LineageSpan, SPANS_MAX } from "./lineage.ts";
 
 /**
  * Whether one lineage has the writes of another. "discarded": writes are missing, but an operator
- * was shown them and chose to discard them. "unknown": the writes cannot be compared, because etcd
- * or a release before 0.6.0 applied them, they predate the oldest span, or the data is unreadable.
+ * was shown them and chose to discard them. "unknown": the writes cannot be compared, because they
+ * were applied without a lineage (as by etcd), they predate the oldest span, or the data is
+ * unreadable.
  */
 export type Coverage = "holds" | "discarded" | "lacks" | "unknown";
 

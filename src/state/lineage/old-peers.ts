@@ -1,8 +1,7 @@
 /**
  * Fallback checks for whether a member has writes that another lacks, for use when their lineages
- * cannot be compared. That is the case for etcd, for releases up to 0.5.0, and for a member that
- * has applied no write since its upgrade. Like those releases, the checks rely on revisions and on
- * the number of voters.
+ * cannot be compared. That is the case for etcd, and for a member that has applied no write since
+ * it opened data without a lineage. The checks rely on revisions and on the number of voters.
  */
 import { coverage } from "./compare.ts";
 import type { Lineage } from "./lineage.ts";

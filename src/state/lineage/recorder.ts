@@ -3,8 +3,8 @@
  * effects, so a member whose state has diverged still computes the same span names as its peers.
  *
  * The lineage is two rows of the table `cluster`, outside the state digest. The small head row
- * changes with every commit, and holds the applied index. etcd and earlier releases do not update
- * it, so a stale head shows that they have applied entries.
+ * changes with every commit, and holds the applied index. A stale head shows that entries were
+ * applied without a lineage, as by etcd.
  */
 import { type AppliedPoint, type Backend, CLUSTER_LINEAGE, CLUSTER_LINEAGE_HEAD } from "#backend";
 import { assert } from "#base";

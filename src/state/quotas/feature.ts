@@ -1,6 +1,6 @@
 /**
  * Applies and audits the log entries that change quotas, and defines what happens to quotas in a
- * restore, export or downgrade. etcd, and Holdfast before 0.3.0, do not support them.
+ * restore, export or downgrade. etcd does not support them.
  */
 import { waitFor } from "#base";
 import { errors } from "#errors";

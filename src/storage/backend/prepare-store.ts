@@ -53,9 +53,8 @@ export async function prepareStore({ path, mode, check, compresses }: Preparatio
 }
 
 /**
- * Commits a small transaction so that LMDB creates its free list. A file that an earlier release
- * defragmented has no free list, and LMDB crashes if it must create one in a transaction that frees
- * many pages.
+ * Commits a small transaction so that LMDB creates its free list. A defragmented file may have no
+ * free list, and LMDB crashes if it must create one in a transaction that frees many pages.
  */
 function beginFreelist(environment: Environment): void {
   if (!hasCommitRecord(environment)) return;

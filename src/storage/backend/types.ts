@@ -41,7 +41,7 @@ export const META_DIGEST = Buffer.from("holdfast_digest2");
 export const CLUSTER_VERSION = Buffer.from("clusterVersion");
 /**
  * Key in table `cluster` that records how the cluster was created. The state digest excludes it,
- * because members of older releases lack it.
+ * because a member may lack it.
  */
 export const CLUSTER_ORIGIN = Buffer.from("origin");
 /** Key in table `cluster` that lists the earlier incarnations of a restored cluster. */
@@ -124,8 +124,8 @@ export interface StoreFile {
 /**
  * How a snapshot stores lease checkpoints. If log entries will be replayed on the snapshot, the
  * checkpoints are needed for the state digest to match. etcd must not see them, because it would
- * cap every later renewal at the checkpointed TTL. Hidden checkpoints meet both needs, but only
- * Holdfast 0.6.0 or later restores them on import. Only an exact snapshot has the optional alarms.
+ * cap every later renewal at the checkpointed TTL. Hidden checkpoints meet both needs, because
+ * Holdfast restores them on import. Only an exact snapshot has the optional alarms.
  */
 export type SnapshotContent = "exact" | "hidden checkpoints" | "without checkpoints";
 

@@ -14,7 +14,7 @@
 {{- end -}}
 
 {{/*
-Also the selector, which a StatefulSet cannot change. The manifest of 0.2.0 selects by this one
+Also the selector, which a StatefulSet cannot change. It has only this one
 label, so its value, not a second label, tells the releases of a namespace apart.
 */}}
 {{- define "holdfast.labels" -}}

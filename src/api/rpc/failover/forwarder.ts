@@ -108,7 +108,7 @@ export class Forwarder {
     remote.onEnd = (code, message) => {
       if (call.isOver) return;
       if (code === Code.OK) return call.end();
-      // A peer of an older release accepts fewer methods.
+      // A peer of another release may accept fewer methods.
       const isUnsupported = code === Code.UNIMPLEMENTED && remote.trailers !== undefined;
       const isRefused =
         isUnsupported || remote.isUnprocessed || message === errors.NoConnection.message;

@@ -19,8 +19,8 @@ const LIMITS = { http2: { ...GRPC_LIMITS_DEFAULT.http2, streamWindowBytes: STREA
 export class PeerLink {
   readonly id: bigint;
   /**
-   * "unsupported": the peer is etcd or an older release. "ended": the link accepts no new calls,
-   * but open calls may finish.
+   * "unsupported": the peer is etcd. "ended": the link accepts no new calls, but open calls may
+   * finish.
    */
   phase: "dialing" | "open" | "unsupported" | "ended" = "dialing";
   status: PeerStatus | undefined;

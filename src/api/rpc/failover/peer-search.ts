@@ -165,8 +165,8 @@ export class PeerSearch {
     const mayServe = links.some(({ phase }) => phase === "dialing" || phase === "open");
     const limit = isStall(serving.state) ? TIMES.search.stall : TIMES.search.repair;
     if (mayServe && !this.#isPast(this.#ticks, limit)) return "searching";
-    // A peer of an older release does not report its status. If an election may be in progress,
-    // assume that the peer is alive and also waiting for a leader.
+    // An etcd peer does not report its status. If an election may be in progress, assume that the
+    // peer is alive and also waiting for a leader.
     const mayBeElection = serving.state === "cut off" && isReady(serving);
     const waiting = links.filter((one) =>
       one.phase === "unsupported" ? mayBeElection : this.isHeard(one),

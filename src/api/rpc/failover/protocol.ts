@@ -15,7 +15,7 @@ import { boolean, count, type Infer, number, object, parseAs, type Schema, strin
 export const STATUS_PATH = "/holdfastpb.Forwarding/Status";
 /** The request metadata that holds an `Origin`. */
 export const ORIGIN_FIELD = "holdfast-origin";
-/** The request metadata that holds the client's certificates. Holdfast 0.7.0 does not send it. */
+/** The request metadata that holds the client's certificates. */
 export const CHAIN_FIELD = "holdfast-chain";
 /** The serving member refuses the certificate of a forwarded call, for example as revoked. */
 export const CERTIFICATE_REFUSED = new EtcdError(

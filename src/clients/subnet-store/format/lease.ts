@@ -31,8 +31,8 @@ export interface Owner {
   readonly mac?: string | undefined;
   readonly macV6?: string | undefined;
   /**
-   * Distinguishes hosts with the same address or state directory. Neither flanneld nor Holdfast 0.2
-   * sets it.
+   * Distinguishes hosts with the same address or state directory. flanneld does not set it, and a
+   * stored lease may lack it.
    */
   readonly hostId?: string | undefined;
   /** The UDP port on which the host answers other hosts' connectivity checks, if it does. */

@@ -3,8 +3,8 @@
  * unencrypted file with the same time and index is written, holding the lineage of the backup's
  * final state.
  *
- * A lineage file is ignored unless its backup file exists, so an interrupted upload does no harm.
- * Backups from earlier releases have no lineage file. The name includes the backup file's size, so
+ * A lineage file is ignored unless its backup file exists, so an interrupted upload does no harm. A
+ * backup may have no lineage file (old-backups.ts). The name includes the backup file's size, so
  * any member can detect a truncated backup from a listing.
  */
 import { buffer } from "node:stream/consumers";

@@ -83,7 +83,7 @@ export function isSameEntry(a: Entry, b: Entry): boolean {
 /**
  * Throws BackupRefused if the timeline has files from two different Raft logs in the range that
  * `plan` restores. This happens only if two writers stopped before either noticed the other, or
- * with backups from an earlier release.
+ * with backups that have no lineage.
  */
 export async function refuseMixedLogs(
   location: BackupLocation,

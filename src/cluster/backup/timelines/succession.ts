@@ -13,7 +13,7 @@ export interface BackupTimeline {
   /** Its directories are named `<name>-<member>`. */
   readonly name: string;
   readonly incarnation: string;
-  /** Undefined if a release before 0.6.0 wrote the newest file. */
+  /** Undefined if the newest file has no lineage file. */
   readonly lineage: Lineage | undefined;
   readonly revision: number;
   readonly markers?: readonly Marker[];

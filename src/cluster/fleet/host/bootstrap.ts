@@ -24,7 +24,7 @@ export const BOOTSTRAP_VOTE = object({
   host: string,
   name: string,
   ticket: string,
-  /** The candidate's first peer URL. Releases up to 0.2.0 did not store it. */
+  /** The candidate's first peer URL. A stored vote may lack it. */
   peerUrl: string.optional(),
 });
 

@@ -151,7 +151,7 @@ function keepRecord(view: FleetView, initialSize: number): FleetPlan | undefined
 
 /**
  * Cancels the drain of a host id that two members share. The second member may have got the id
- * after the drain command, or release 0.2.0 may have accepted the command.
+ * after the drain command.
  */
 function cancelSharedDrain(view: FleetView): FleetPlan | undefined {
   const { drained } = view.record;

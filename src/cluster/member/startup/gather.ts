@@ -165,8 +165,8 @@ async function gatherForeignWal(opening: Opening, cause: ForeignWal): Promise<Fo
 
 async function withStore(opening: Opening): Promise<Recovery> {
   const { disk, paths } = opening;
-  // Record the format before any compressed record is written. Otherwise an earlier release would
-  // treat the store as corrupt.
+  // Record the format before any compressed record is written. The format file must never claim
+  // less than the store holds.
   if (opening.settings.compressesValues === true) await recordFormat(disk, paths, "active");
   await finishInstall(opening);
   const inbox = await SnapshotInbox.open(opening, paths.snapshots);

@@ -26,8 +26,8 @@ export function isOtherOrigin(self: Provenance, { incarnation, origin }: Provena
 }
 
 /**
- * Whether the peer has this member's cluster ID or --initial-cluster-token. Also true for a peer of
- * an earlier release, which does not report its token.
+ * Whether the peer has this member's cluster ID or --initial-cluster-token. Also true for an etcd
+ * peer, which does not report its token.
  */
 export function isRelated(self: Identity, { clusterId, tokenIds }: PeerReport): boolean {
   if (clusterId === self.clusterId || tokenIds === undefined) return true;

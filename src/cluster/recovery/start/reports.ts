@@ -49,7 +49,7 @@ export function holdsData({ holdsData, data }: PeerReport): boolean {
 export function isRestoredAndAwaits(report: PeerReport, urls: readonly string[]): boolean {
   const row = rowAt(report, urls);
   if (row === undefined || hasServed(row) || !holdsData(report)) return false;
-  // Old releases report no origin. Data in a cluster where no member has served implies a restore.
+  // The origin may be unknown. Data in a cluster where no member has served implies a restore.
   return report.origin === "restored" || !report.members.some(hasServed);
 }
 

@@ -42,8 +42,8 @@ const SECRET_DIGITS = 2 * SECRET_BYTES;
 const SECRET = /^(?:([\da-f]{8})-)?([\da-f]+)$/;
 const SERIAL = /^[\da-f]{32}$/;
 /**
- * The prefix of a line that holds a cross-signed CA. It looks like a comment so that release 0.3.0,
- * which rejects unknown lines, ignores it.
+ * The prefix of a line that holds a cross-signed CA. It looks like a comment, but is part of the
+ * format.
  */
 const CROSS_SIGNED = "#cross-signed-ca ";
 const HEADER = `# Holdfast cluster secret. Whoever has this file has the cluster.

@@ -44,8 +44,7 @@ export function topPage({ now, before, seconds, minor, title, columns }: TopPage
   );
   const rows = now.members.map(({ member, metrics }, at) => {
     const row = found.rows[at] as MemberRow;
-    // etcd and older Holdfast releases do not report their recent fsync latency, so compute it from
-    // their histogram.
+    // etcd does not report its recent fsync latency, so compute it from its histogram.
     const fsyncSeconds = row.fsyncSeconds ?? metrics?.quantile(FSYNC, 0.99, earlier.get(member.id));
     return cellsOf({ ...row, fsyncSeconds }, rates[at] ?? [], metrics);
   });

@@ -56,9 +56,8 @@ function ifValid<T>(parse: (text: string) => T, text: string): T | undefined {
 
 /**
  * Reads an integer: decimal, or with the prefix 0x, 0o, 0b or 0 (octal); underscores may separate
- * digits. Unlike in Go, "09" is read as 9, because earlier Holdfast releases accepted it. A 64-bit
- * value above the largest safe integer, which operators use for "unlimited", is clamped to that
- * integer.
+ * digits. Unlike in Go, "09" is read as 9. A 64-bit value above the largest safe integer, which
+ * operators use for "unlimited", is clamped to that integer.
  */
 export function readInteger(text: string): number | undefined {
   const match = /^([+-]?)(0[xX][0-9a-fA-F_]+|0[oO][0-7_]+|0[bB][01_]+|\d[\d_]*)$/.exec(text);

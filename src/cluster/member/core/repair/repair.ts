@@ -148,8 +148,8 @@ export class Repair {
     // If the snapshot is behind the commit index, it only has to contain the applied writes. The
     // committed entries after its index stay in the log.
     const own = index < raft.committed ? writes.applied : writes.all().committed;
-    // Allow a snapshot without a lineage, as sent by etcd and earlier releases. In that case, rely
-    // on Raft's guarantee that the snapshot contains our writes.
+    // Allow a snapshot without a lineage, as sent by etcd. In that case, rely on Raft's guarantee
+    // that the snapshot contains our writes.
     const permit = permitToDiscard(own, successor, "allow");
     // Installing a snapshot deletes the old store. If that would lose writes, even writes that an
     // operator chose to discard, rejoin instead, which moves the old data aside.

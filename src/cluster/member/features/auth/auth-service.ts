@@ -33,7 +33,7 @@ export interface TokenOwner {
   readonly username: string;
   /** The user's password hash. A new password revokes the token. */
   readonly passwordHash: string;
-  /** The sender's auth revision, at which the token is valid. Holdfast 0.7.0 does not send it. */
+  /** The sender's auth revision, at which the token is valid. */
   readonly authRevision?: number | undefined;
 }
 

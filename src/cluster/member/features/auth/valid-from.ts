@@ -1,6 +1,6 @@
 /**
  * Keeps across restarts the auth revision from which tokens are valid. It is not replicated state,
- * because etcd and older releases apply the same entries without it.
+ * because etcd applies the same entries without it.
  */
 import type { Backend } from "#backend";
 
@@ -9,8 +9,9 @@ export type LocalRows = Pick<Backend, "get" | "put">;
 const KEY = Buffer.from("tokens-valid-from");
 
 /**
- * The stored value, if it was written at the store's auth `revision`. Otherwise a restore or an
- * older release has applied changes since, and one of them may have disabled authentication.
+ * The stored value, if it was written at the store's auth `revision`. Otherwise changes were
+ * applied since without it, as by a restore or by etcd, and one of them may have disabled
+ * authentication.
  */
 export function readValidFrom(rows: LocalRows, revision: number): number {
   const [validFrom, writtenAt] = rows.get("local", KEY)?.toString().split(" ").map(Number) ?? [];

@@ -1,7 +1,7 @@
 /**
  * Forwards a follower's lease renewals to the leader, normally by HTTP, as in etcd. A member that
  * cannot dial its leader still exchanges Raft messages with it, so a renewal that gets no HTTP
- * response is also sent as a RENEW message. etcd and Holdfast up to 0.6.0 ignore this message.
+ * response is also sent as a RENEW message. etcd ignores this message.
  */
 import { EtcdError, errors } from "#errors";
 import type { Entropy, Timers } from "#io";

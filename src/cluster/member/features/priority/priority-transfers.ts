@@ -49,9 +49,7 @@ interface Follower {
    * as with etcd.
    */
   applied: number | undefined;
-  /**
-   * The members that the voter is not connected to. Always empty for etcd and releases up to 0.3.
-   */
+  /** The members that the voter is not connected to. Always empty for etcd. */
   disconnected: readonly bigint[];
   /** Since when the voter has been healthy. Undefined while it is unhealthy. */
   healthySinceMs: number | undefined;
