@@ -321,7 +321,7 @@ test("Prober: a delay on either side is no clock skew, and does not hide a large
   assert.deepEqual(seconds, [0, 0, 10, -10]);
 });
 
-test("connectForCalls: a member gets a connection, a stranger none, and an older release has no route", async (t) => {
+test("connectForCalls: a member gets a connection, a stranger none, and etcd has no route", async (t) => {
   const [a, b] = await startPair(t);
   const ignored = { onDrain() {}, onClose() {} };
   b.handler.acceptCalls = (caller, connection) => {

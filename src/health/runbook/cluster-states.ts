@@ -89,7 +89,7 @@ export const CLUSTER_STATES = {
       hasVoterZones
         ? "a host without a zone runs a replica, and never replaces a voter"
         : "it is not known whether the cluster survives the loss of a zone",
-      `restart them with --zone, on Holdfast 0.3.0 or later${flagsAt(place)}`,
+      `restart them with --zone${flagsAt(place)}`,
     ),
   /**
    * A member or standby is running, but `holdfast health` cannot connect to it with the TLS options

@@ -28,8 +28,7 @@ export const QUOTA_STATES = {
       error(
         `it runs ${release}, which lacks the quotas that this cluster uses`,
         "the leader does not replicate to it, so it cannot serve clients",
-        "run Holdfast 0.3.0 or later on it, remove it, or delete all quotas with " +
-          "`holdfast ctl quota delete`",
+        "run Holdfast on it, remove it, or delete all quotas with " + "`holdfast ctl quota delete`",
       ),
   ),
   /**

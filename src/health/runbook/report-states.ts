@@ -18,7 +18,7 @@ export const REPORT_STATES = {
         `its health report is missing: ${cause}`,
         UNKNOWN,
         isGrpcOnly
-          ? "if it runs etcd or a Holdfast before 0.5 with " +
+          ? "if it runs etcd with " +
               "--listen-client-http-urls, it provides no report: watch its metrics, " +
               "or upgrade it; otherwise let HTTP/1.1 reach its client URL"
           : "run `holdfast health` where its client URL can be reached, and read its log",

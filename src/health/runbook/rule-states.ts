@@ -71,7 +71,7 @@ export const RULE_STATES = {
     const move = moveLeader(url, preferred);
     return withCommands(
       warning(
-        `${name} leads and ignores priorities: it reports none, like etcd and Holdfast before 0.3`,
+        `${name} leads and ignores priorities: it reports none, like etcd`,
         PRIORITY_RISK,
         `upgrade it, or run \`${move}\`, ${REACH_LEADER}`,
       ),

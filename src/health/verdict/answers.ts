@@ -54,7 +54,7 @@ export function parseClusterReport(url: string, text: string): Fetched {
   const clusterReport = parseAs(PAGE, text);
   if (clusterReport !== undefined) return { clusterReport, text };
   if (text.startsWith("404")) {
-    return { absence: { kind: "old", text: "etcd or a Holdfast before 0.5" } };
+    return { absence: { kind: "old", text: "etcd" } };
   }
   const why =
     parseJsonObject(text)?.["needs"] === "user"

@@ -35,15 +35,15 @@ const TLS_LINES = [
 ];
 
 const RETURNING_LINES = [
-  "A former member that returns with its data normally rejoins by itself, unless it runs etcd or",
-  "an older release (docs/operating/quorum-loss.md). Use the steps below for the other members.",
+  "A former member that returns with its data normally rejoins by itself, unless it runs etcd",
+  "(docs/operating/quorum-loss.md). Use the steps below for the other members.",
   "",
 ];
 
 /** The next steps after recovering a fleet's host. The other hosts rejoin automatically. */
 export function restartAgentText({ peerUrls }: MemberRecord): string {
   return (
-    `Start an agent of 0.5.0 or later on this data. If it runs at ${peerUrls.join(",")},\n` +
+    `Start an agent on this data. If it runs at ${peerUrls.join(",")},\n` +
     "the other hosts move their data aside and join it.\n" +
     "At another address, the data is treated as a copy of the cluster. A host at an old address\n" +
     "then joins only after you move that host's data directory aside.\n"

@@ -17,8 +17,8 @@ import {
 
 const STILL_SERVED = [
   "The cluster has a leader, so it needs no recovery: start this member as it is.",
-  "At this member's address, recovered data would refuse clients until you choose a side, but",
-  "could stop hosts that run 0.7.0 or older. At another address, it would be a separate cluster.",
+  "At this member's address, recovered data would refuse clients until you choose a side.",
+  "At another address, it would be a separate cluster.",
 ];
 
 export function survivorText(survivor: Survivor): string {

@@ -25,9 +25,7 @@ export type RotationStep = "add" | "switch" | "drop";
 export const RESTART_ADVICE =
   "Restart every client once it has its new files. Many, such as kube-apiserver, read ca.pem " +
   "only\n" +
-  "when they start: until then they trust the old secret, and cannot connect to a " +
-  "0.3.0 host after\n" +
-  "step 3.";
+  "when they start: until then they trust the old secret.";
 
 export function nextStep({ next, previous }: FileSummary): RotationStep {
   if (previous !== undefined) return "drop";

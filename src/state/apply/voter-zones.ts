@@ -60,7 +60,7 @@ export const VOTER_ZONES_FEATURE: StoredFeature<VoterZones, never, never> = {
       lastIndex: (zones) => zones.fields.lastIndex,
       message:
         "not replicating to a member that lacks voter zones, which this fleet uses; run Holdfast " +
-        `0.5.0 or later on it, or ${CLEAR}`,
+        `on it, or ${CLEAR}`,
     },
   },
 };

@@ -60,7 +60,7 @@ export const QUOTA_FEATURE: StoredFeature<QuotaTable, OperationOf<"quota">, Quot
       lastIndex: (quotas) => quotas.lastIndex,
       message:
         "not replicating to a member that lacks quotas, which this cluster uses; run Holdfast " +
-        "0.3.0 or later on it, remove it, or delete all quotas with `holdfast ctl quota delete`",
+        "on it, remove it, or delete all quotas with `holdfast ctl quota delete`",
     },
   },
 };

@@ -27,7 +27,7 @@ export const rollingRestart: Command = {
       says: "restart all members to apply new options",
     },
     {
-      line: "etcdctl rolling-restart --exec 'ssh %h upgrade-etcd 0.3.0' --expect-version 0.3.0",
+      line: "etcdctl rolling-restart --exec 'ssh %h upgrade-etcd 1.2.3' --expect-version 1.2.3",
       says: "upgrade all members",
     },
   ],

@@ -56,7 +56,7 @@ async function set(context: Context, member: string, value: string): Promise<Pri
 }
 
 function call<Q, R>(context: Context, method: UnaryMethod<Q, R>, request: Q): Promise<R> {
-  const lacking = "this endpoint has no leader priorities: it runs etcd or an older Holdfast";
+  const lacking = "this endpoint has no leader priorities: it runs etcd";
   return callExtension(context, method, request, lacking);
 }
 

@@ -163,6 +163,6 @@ async function untilCounted(context: Context, subject: Subject): Promise<QuotaRo
 }
 
 function call<Q, R>(context: Context, method: UnaryMethod<Q, R>, request: Q): Promise<R> {
-  const lacking = "this endpoint has no quotas: every member must run Holdfast 0.3.0 or later";
+  const lacking = "this endpoint has no quotas: every member must run Holdfast";
   return callExtension(context, method, request, lacking);
 }

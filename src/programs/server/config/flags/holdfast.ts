@@ -127,9 +127,7 @@ export const HOLDFAST_FLAGS = {
     kind: "bool",
     agreement: "none",
     default: "false",
-    help:
-      "Compress values in this member's store. Releases before 0.3.0 cannot open it until it has " +
-      "been defragmented without this flag.",
+    help: "Compress values in this member's store.",
     setting: "compressesValues",
   },
   "witness-dir": {
