@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { runUtl } from "#utl";
 import { pods } from "../../../bench/pods.ts";
 import { METHODS } from "../../support/harness/client.ts";
-import type { ProcessCluster, ClusterMember } from "../../support/harness/cluster.ts";
+import { ProcessCluster, type ClusterMember } from "../../support/harness/cluster.ts";
 import { ctl } from "../../support/harness/ctl.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { start, temporaryDirectory } from "../../support/harness/process.ts";
