@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { crc32c, Prng } from "#base";
+import { Prng } from "#base";
 import { CorruptRecord } from "./errors.ts";
 import { CHECKSUM_BYTES, checkRecord, recordChecksum, rowChecksum } from "./record-checksum.ts";
 

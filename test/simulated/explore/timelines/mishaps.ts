@@ -24,7 +24,6 @@ import {
   type Move,
   names,
   nextBit,
-  replaced,
   started,
   subsetsOf,
   type World,
