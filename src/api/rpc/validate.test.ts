@@ -127,6 +127,14 @@ test("checkTxn: an unknown operator or target, or an operand of another kind →
   }
   assert.equal(comparing({ operand: { kind: "modRevision", value: 7 } }), errors.InvalidCompare);
   assert.equal(comparing({ operand: { kind: "createRevision", value: 0 } }), undefined);
+  const text = (value: string) =>
+    comparing({ operand: { kind: "value", value: Buffer.from(value) } });
+  assert.deepEqual(["0", "", "10", "x"].map(text), [
+    undefined,
+    undefined,
+    errors.InvalidCompare,
+    errors.InvalidCompare,
+  ]);
   assert.equal(comparing({ target: 2, operand: { kind: "modRevision", value: 7 } }), undefined);
 });
 

@@ -87,8 +87,10 @@ function checkCompare({ key, result, target, operand }: Compare): ValidationResu
     return errors.InvalidCompare;
   }
   if (operand === undefined || operand.kind === kind) return undefined;
-  // An operand of another kind is read as zero, which is right only if it is zero.
-  const isZero = operand.kind === "value" ? operand.value.length === 0 : !operand.value;
+  // An operand of another kind is read as zero, which is right only if it is zero. Clients for PHP
+  // and Crystal say "the key is absent" with the text "0" as the version.
+  const isZero =
+    operand.kind === "value" ? operand.value.every((byte) => byte === 0x30) : !operand.value;
   return isZero ? undefined : errors.InvalidCompare;
 }
 

@@ -300,8 +300,9 @@ const rows = {
   /** The action or alarm type of an Alarm request is unknown. */
   InvalidAlarm: [Code.INVALID_ARGUMENT, "etcdserver: invalid alarm"],
   /**
-   * A comparison of a transaction has an unknown operator or target, or its operand is in the field
-   * of another target, such as `mod_revision` with the target `VERSION`. Nothing was written.
+   * A comparison of a transaction has an unknown operator or target, or an operand other than zero
+   * in the field of another target, such as `mod_revision` with the target `VERSION`. Nothing was
+   * written.
    */
   InvalidCompare: [
     Code.INVALID_ARGUMENT,

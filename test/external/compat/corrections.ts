@@ -33,7 +33,10 @@ function isUnclear(compare: Part<m.Compare>): boolean {
   if (target >= OPERANDS.length || result > 3) return true;
   return OPERANDS.some((name, at) => {
     const operand = compare[name] ?? 0n;
-    return at !== target && (typeof operand === "bigint" ? operand !== 0n : operand.length > 0);
+    return (
+      at !== target &&
+      (typeof operand === "bigint" ? operand !== 0n : !/^0*$/.test(String(operand)))
+    );
   });
 }
 

@@ -55,7 +55,7 @@ function whyInvalidCompare(compare: Compare): string | undefined {
   if (key === "") return "a comparison has no key";
   if (!OPERATORS.includes(operator) || !TARGETS.includes(target)) return "an unknown condition";
   // A zero operand is the same as none, whatever its kind.
-  const isZero = value === 0 || value === "" || (operand === "lease" && value === "0");
+  const isZero = /^0*$/.test(String(value));
   return operand === target || isZero ? undefined : "an operand of the wrong kind";
 }
 
