@@ -40,6 +40,7 @@ export function jsonToProto(type: MessageType, json: object): Buffer {
 
 function writeMessage(type: MessageType, json: object): void {
   let oneof: JsonField | undefined;
+  let hasStrayCondition = false;
   const seen: JsonField[] = [];
   for (const name in json) {
     const field = type.byName.get(
@@ -47,7 +48,7 @@ function writeMessage(type: MessageType, json: object): void {
     );
     const value: unknown = (json as Record<string, unknown>)[name];
     if (field === undefined) {
-      if (mayBeCondition(type, value)) throw unknownField(type);
+      hasStrayCondition ||= mayBeCondition(type, value);
       continue;
     }
     if (seen.includes(field)) throw new InvalidJson(`duplicate field "${field.name}"`);
@@ -63,11 +64,25 @@ function writeMessage(type: MessageType, json: object): void {
     else if (Array.isArray(value)) for (const element of value) writeField(type, field, element);
     else throw invalid(field, "an array");
   }
+  if (hasStrayCondition && !isRefusedAnyway(type, seen)) throw unknownField(type);
+}
+
+/** An operation without a request, and a request without a key, get etcd's errors later. */
+function isRefusedAnyway(type: MessageType, seen: readonly JsonField[]): boolean {
+  if (type.name === "etcdserverpb.RequestOp") return seen.length === 0;
+  return (
+    type.name !== PERMISSION && type.byName.has("key") && !seen.some(({ name }) => name === "key")
+  );
+}
+
+/** Whether ignoring a value changes nothing, because an absent field is read as zero. */
+function isZero(value: unknown): boolean {
+  return isObject(value) ? Object.values(value).every(isZero) : !value || value === "0";
 }
 
 /** Whether an unknown field looks like a comparison, a part of one, an operation or a right. */
 function mayBeCondition(type: MessageType, value: unknown): boolean {
-  if (type.name === COMPARE) return value !== null;
+  if (type.name === COMPARE) return !isZero(value);
   if (type.name === PERMISSION) return typeof value === "string" && /^(read)?write$/i.test(value);
   return WRITES.has(type.name) && [value].flat().some(isComparisonOrOperation);
 }

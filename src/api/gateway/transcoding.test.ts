@@ -199,6 +199,17 @@ test("gateway: a misspelled condition → refused, while other unknown fields ar
   assert.deepEqual(txn({ compare: [{ ...compare, target: "mod", result: "2" }], success }), wanted);
 });
 
+test("gateway: an unknown field that etcd ignores rightly, or refuses itself → is left to the member", () => {
+  const txn = (json: object) => encode("/etcdserverpb.KV/Txn", JSON.stringify(json));
+  const compare = { key: "aw==", target: "CREATE" };
+  for (const zero of [{ createrevision: 0 }, { TargetUnion: { create_revision: "0" } }]) {
+    assert.deepEqual(txn({ compare: [{ ...compare, ...zero }] }), txn({ compare: [compare] }));
+  }
+  const operation = { Request: { RequestPut: { key: "aw==" } } };
+  assert.deepEqual(txn({ success: [operation] }), txn({ success: [{}] }));
+  assert.deepEqual(txn({ compare: [{ Key: "aw==" }] }), txn({ compare: [{}] }));
+});
+
 test("gateway: a misspelled permission type → refused, instead of granting read", () => {
   const grant = (permType: string) =>
     encode("/etcdserverpb.Auth/RoleGrantPermission", JSON.stringify({ perm: { permType } }));
