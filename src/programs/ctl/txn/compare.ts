@@ -9,10 +9,15 @@ export function parseCompare(line: string): Compare {
   const open = line.indexOf("(");
   if (open === -1) throw invalid(`malformed comparison: ${shown(line)}`);
   const target = line.slice(0, open);
-  const { key, relation, value, isWhole } = scan(line.slice(open + 1));
+  const { key, relation, value, isWhole, rest } = scan(line.slice(open + 1));
   if (!isWhole) {
     const got = `${shown(target)}(${quoted(key)}) ${shown(relation)} ${quoted(value)}`;
     throw invalid(`malformed comparison: ${shown(line)}; got ${got}`);
+  }
+  if (rest !== "") {
+    throw invalid(
+      `malformed comparison: ${shown(line)} (text follows the value; write one comparison a line)`,
+    );
   }
   const make = MAKERS[target];
   if (make === undefined) {
@@ -80,11 +85,13 @@ interface Scanned {
   relation: string;
   value: string;
   isWhole: boolean;
+  /** What follows the value. */
+  rest: string;
 }
 
 /** Parses `"key") relation "value"` like Go's Sscanf: the relation needs spaces around it. */
 function scan(text: string): Scanned {
-  const found: Scanned = { key: "", relation: "", value: "", isWhole: false };
+  const found: Scanned = { key: "", relation: "", value: "", isWhole: false, rest: "" };
   let rest = text;
   const take = (pattern: RegExp): string | undefined => {
     const match = pattern.exec(rest)?.[0];
@@ -106,7 +113,7 @@ function scan(text: string): Scanned {
   if (take(/^[\t\r ]+/) === undefined) return found;
   const value = literal();
   if (value === undefined) return found;
-  return { ...found, value, isWhole: true };
+  return { ...found, value, isWhole: true, rest };
 }
 
 function quoted(bytes: string): string {

@@ -22,7 +22,11 @@ export function parseOperation(line: string, explain: (why: string) => void): Op
   const flags = new Flags(build.flags);
   try {
     const { args } = parseFlags(words, flags);
-    return build.make(args, flags);
+    const operation = build.make(args, flags);
+    if (args.length <= 2) return operation;
+    throw invalid(
+      `invalid txn request: ${shown(line)} (too many words; quote a key or value that has spaces)`,
+    );
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
     explain(error.message);

@@ -68,3 +68,23 @@ test("parseOperation: accepts the flags of get, put and del, and rejects others 
   assert.equal(refusal(() => parse("get")).message, "invalid txn compare request: get");
   assert.equal(refusal(() => parse("put a")).exitCode, 128);
 });
+
+test("txn: a line of which etcdctl would drop a part → refused, with exit code 3", () => {
+  for (const line of [
+    'put a {"size": 1}',
+    "get a b c",
+    'put a "b',
+    "put a 'b",
+    'get "a"b',
+    "put a 'it''s'",
+  ]) {
+    const { message, exitCode } = refusal(() => parseOperation(line, assert.fail));
+    assert.ok(message.includes(line), message);
+    assert.equal(exitCode, 3);
+  }
+  assert.match(
+    refusal(() => parseCompare('val("k") = "1" and ver("k") = "9"')).message,
+    /one comparison a line/,
+  );
+  assert.deepEqual(argify(`put it's {"a":"b"} ""`), ["put", "it's", '{"a":"b"}', ""]);
+});

@@ -20,6 +20,10 @@ export function shown(bytes: string): string {
 
 /** Splits at whitespace. Both kinds of quotes group words; only double quotes take escapes. */
 export function argify(line: string): string[] {
+  // etcdctl would skip a quote that has no partner, and split a word at a closing quote.
+  if (/["']|ww/.test(line.replace(WORD, "w"))) {
+    throw invalid(`invalid syntax: ${shown(line)} (a quote must begin or end a word, in pairs)`);
+  }
   return [...line.matchAll(WORD)].map(([word]) => {
     if (word.startsWith("'")) return word.slice(1, -1);
     if (!word.startsWith('"')) return word;
