@@ -136,6 +136,11 @@ test("empty start: a joining member takes the IDs from the first peer that respo
   );
 });
 
+test("empty start: the first peer has an outdated member list → the member joins through the next", async () => {
+  const mode = await begin(ALL, { [A]: { rows: ROWS.slice(0, 2) }, [B]: { rows: ROWS } });
+  assert.ok(mode.kind === "join" && mode.id === 7n);
+});
+
 test("empty start: peer URLs are compared after DNS resolution (PV-04)", async () => {
   const mode = await begin(`a=${A},b=${B},c=http://c.example:2380`, { [A]: { rows: ROWS } });
   assert.ok(mode.kind === "join" && mode.id === 7n);

@@ -234,7 +234,7 @@ function otherUrls(config: StartModeParts["config"]): string[] {
 }
 
 async function join(parts: StartModeParts): Promise<JoinMode> {
-  const { config, http, logger } = parts;
+  const { config, logger } = parts;
   const urls = otherUrls(config);
   const what =
     "cannot fetch cluster info from peer urls: could not retrieve cluster information from the " +
@@ -242,13 +242,7 @@ async function join(parts: StartModeParts): Promise<JoinMode> {
   if (urls.length === 0) {
     throw new ConfigError(`${what} (--initial-cluster names no other member)`);
   }
-  const cluster = await fetchCluster({ http, timeoutMs: MEMBERS_MS_MAX }, urls).catch(
-    (error: unknown) => {
-      throw new ConfigError(`${what} (${(error as Error).message})`);
-    },
-  );
-  const { clusterId, members } = cluster;
-  const id = await match(parts, members, clusterId);
+  const { clusterId, members, id } = await findOwnEntry(parts, urls, what);
   const minor = await checkVersions(parts, members, id);
   const all = members.filter(({ isLearner }) => isLearner);
   const replicas = all.filter(({ isReplica }) => isReplica === true);
@@ -266,6 +260,27 @@ async function join(parts: StartModeParts): Promise<JoinMode> {
   });
   const kept = minor === config.minorVersion ? {} : { keptMinorVersion: minor };
   return { kind: "join", clusterId, id, members, ...kept };
+}
+
+/** Asks the peers in turn until one has the configured members, since a peer's list may be old. */
+async function findOwnEntry(
+  parts: StartModeParts,
+  urls: readonly string[],
+  what: string,
+): Promise<Pick<JoinMode, "clusterId" | "members" | "id">> {
+  const options = { http: parts.http, timeoutMs: MEMBERS_MS_MAX };
+  const failures: string[] = [];
+  let mismatch: ConfigError | undefined;
+  for (const url of urls) {
+    try {
+      const { clusterId, members } = await fetchCluster(options, [url]);
+      return { clusterId, members, id: await match(parts, members, clusterId) };
+    } catch (error) {
+      if (error instanceof ConfigError) mismatch ??= error;
+      else failures.push(errorText(error));
+    }
+  }
+  throw mismatch ?? new ConfigError(`${what} (${failures.join("; ")})`);
 }
 
 /** Matches the cluster's members to --initial-cluster by peer URL. Returns this member's ID. */
