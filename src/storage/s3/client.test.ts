@@ -238,6 +238,14 @@ test("TLS and proxies: a private CA, a tunnel, and a proxy's password kept out o
   assert.deepEqual(tunnels, []);
   await remove(`s3.localhost:${port}`, trusted);
   assert.deepEqual(tunnels, [`s3.localhost:${port}`]);
+  const secureProxy = createTlsServer(pair).on("connect", proxy.listeners("connect")[0]);
+  await once(secureProxy.listen(0, "127.0.0.1"), "listening");
+  t.after(() => secureProxy.close());
+  const https_proxy = `https://user:right@127.0.0.1:${secureProxy.address().port}`;
+  await remove(`s3.localhost:${port}`, { ...trusted, https_proxy });
+  process.env["SSL_CERT_FILE"] = pki.caFile;
+  t.after(() => delete process.env["SSL_CERT_FILE"]);
+  await remove(`s3.localhost:${port}`, { https_proxy });
   const refused = { ...trusted, https_proxy: `http://user:wrong@127.0.0.1:${proxyPort}` };
   await assert.rejects(remove(`s3.localhost:${port}`, refused), /^(?!.*wrong).*407/);
 });

@@ -2,12 +2,13 @@
 import type { Agent } from "node:http";
 import type { RequestOptions } from "node:https";
 import type { Duplex } from "node:stream";
+import type { ConnectionOptions } from "node:tls";
+import { assert } from "#base";
 import { bypassesProxy } from "#host/outbound";
 import { Failure } from "./failure.ts";
 import { type Env, variable } from "./settings.ts";
 
 // Avoid `import`, which would also load Node.js's whole fetch implementation.
-const http = process.getBuiltinModule("node:http");
 const https = process.getBuiltinModule("node:https");
 
 /** The timeout for connecting, opening the tunnel and the TLS handshake, in total. */
@@ -34,26 +35,14 @@ export function proxyVariables(env: Env, target: URL): Record<string, string> | 
 }
 
 /**
- * Runs `connect` with NODE_TLS_REJECT_UNAUTHORIZED unset. An agent's options do not apply to its
- * connection to an HTTPS proxy, so that variable alone decides whether the proxy is verified.
+ * Sets the options of an agent's connections to its proxy. Node.js has no public way to do that,
+ * and would use its own roots and NODE_TLS_REJECT_UNAUTHORIZED for an HTTPS proxy.
  */
-function verifyingProxy<T>(connect: () => T): T {
-  const given = process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
-  delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
-  try {
-    return connect();
-  } finally {
-    if (given !== undefined) process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = given;
-  }
-}
-
-/** Sends plain HTTP requests through a proxy. */
-export class ProxyAgent extends http.Agent {
-  override createConnection(
-    ...given: Parameters<Agent["createConnection"]>
-  ): ReturnType<Agent["createConnection"]> {
-    return verifyingProxy(() => super.createConnection(...given));
-  }
+export function setProxyOptions(agent: Agent, options: ConnectionOptions): void {
+  const key = Object.getOwnPropertySymbols(agent).find((it) => it.description === "kProxyConfig");
+  assert(key !== undefined, "an agent with a proxy has its configuration");
+  const config = Reflect.get(agent, key) as { proxyConnectionOptions: object };
+  Object.assign(config.proxyConnectionOptions, options);
 }
 
 /**
@@ -73,7 +62,7 @@ export class TunnelAgent extends https.Agent {
       if (error !== null) socket.destroy();
       done?.(error, stream);
     };
-    const socket = verifyingProxy(() => super.createConnection(options, opened)) as Duplex;
+    const socket = super.createConnection(options, opened) as Duplex;
     const limit = setTimeout(() => socket.destroy(), OPEN_MS_MAX).unref();
     const settle = (): void => {
       clearTimeout(limit);

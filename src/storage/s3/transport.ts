@@ -9,7 +9,7 @@ import { NameLookup, trusting } from "#host/outbound";
 import { waitAtMost, yieldToLoop } from "#io";
 import { holdingTimers } from "#host";
 import { Failure, invalidResponse } from "./failure.ts";
-import { ProxyAgent, proxyVariables, TunnelAgent } from "./proxy.ts";
+import { proxyVariables, setProxyOptions, TunnelAgent } from "./proxy.ts";
 import { sendQueueBytes } from "./send-queue.ts";
 import type { Env } from "./settings.ts";
 import { unlessAborted } from "./waiting.ts";
@@ -94,7 +94,6 @@ export class Transport {
     if (agent !== undefined) return agent;
     const options = { keepAlive: true, timeout: IDLE_MS, lookup: this.#names.lookup, proxyEnv };
     const TlsAgent = proxyEnv === undefined ? https.Agent : TunnelAgent;
-    const PlainAgent = proxyEnv === undefined ? http.Agent : ProxyAgent;
     agent =
       url.protocol === "https:"
         ? new TlsAgent({
@@ -103,7 +102,14 @@ export class Transport {
             rejectUnauthorized: true,
             secureContext: createSecureContext(trusting(this.#ca)),
           })
-        : new PlainAgent(options);
+        : new http.Agent(options);
+    if (proxyEnv !== undefined) {
+      const trust = trusting(undefined, this.#ca === undefined ? [] : [this.#ca.toString()]);
+      setProxyOptions(agent, {
+        rejectUnauthorized: true,
+        secureContext: createSecureContext(trust),
+      });
+    }
     this.#agents.set(key, agent);
     return agent;
   }
@@ -251,7 +257,9 @@ function connectionFailure(error: unknown, { origin }: URL): Failure {
   const cause = (errorText(error) || code).replaceAll(/\/\/\S*@/g, "//").trim();
   if (/CERT|UNABLE_TO_VERIFY/.test(code)) {
     const remedy = "check the endpoint's name, or set AWS_CA_BUNDLE to its CA certificate";
-    return new Failure(`the certificate of ${origin} is not trusted: ${cause}; ${remedy}`);
+    return new Failure(
+      `the certificate of ${origin}, or of an HTTPS proxy before it, is not trusted: ${cause}; ${remedy}`,
+    );
   }
   const message = `connection to ${origin} failed: ${cause}; check the address and the network`;
   return new Failure(message, { isTransient: true });
