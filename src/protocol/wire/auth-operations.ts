@@ -21,6 +21,12 @@ const InternalAuthenticateSchema = message("etcdserverpb.InternalAuthenticateReq
   simpleToken: [3, "string"],
 });
 
+const InternalRevokeSchema = message("etcdserverpb.AuthRoleRevokePermissionRequest", {
+  ...schemas.AuthRoleRevokePermissionRequestSchema.fields,
+  /** A grant of the same range follows, which allows reading. etcd skips this field. */
+  keepsWatches: [2000, "bool"],
+});
+
 /** Each request's field number in InternalRaftRequest, and its schema. */
 const REQUESTS = {
   enable: [1000, schemas.AuthEnableRequestSchema],
@@ -39,7 +45,7 @@ const REQUESTS = {
   roleDelete: [1201, schemas.AuthRoleDeleteRequestSchema],
   roleGet: [1202, schemas.AuthRoleGetRequestSchema],
   roleGrantPermission: [1203, schemas.AuthRoleGrantPermissionRequestSchema],
-  roleRevokePermission: [1204, schemas.AuthRoleRevokePermissionRequestSchema],
+  roleRevokePermission: [1204, InternalRevokeSchema],
 } as const;
 
 export type AuthRequestType = keyof typeof REQUESTS;

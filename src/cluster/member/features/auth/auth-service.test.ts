@@ -163,6 +163,27 @@ test("AuthService: a role has a permission beside a later, lower one → a warni
   );
 });
 
+test("AuthService: a permission is lowered beside another → watches are judged only on the result, unless it ends reading", async () => {
+  for (const [lowered, expected] of [
+    [0, [[0, 0]]],
+    [1, [[0], [0, 1]]],
+  ]) {
+    const { service, apply } = setUp();
+    const grant = (permType: number, end: string): AuthRequest => {
+      const perm = { permType, key: Buffer.from("a"), rangeEnd: Buffer.from(end) };
+      return { type: "roleGrantPermission", name: "app", perm };
+    };
+    apply({ type: "roleAdd", name: "app" });
+    for (const request of [grant(0, ""), grant(2, "b")]) apply(request);
+    const judged = [];
+    service.onChange(() =>
+      judged.push(service.store.role("app").permissions.map(({ type }) => type)),
+    );
+    await service.change(grant(lowered, "b"), ANONYMOUS);
+    assert.deepEqual(judged, expected);
+  }
+});
+
 test("Passwords: a flood of guesses is checked one at a time from a bounded queue, skipping canceled calls", async () => {
   const gate = Promise.withResolvers<boolean>();
   let checks = 0;

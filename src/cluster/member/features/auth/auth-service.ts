@@ -8,6 +8,7 @@ import {
   type Authorizer,
   type AuthReader,
   type Caller,
+  PermissionType,
   planGrant,
   unloweredPermissions,
 } from "#auth";
@@ -308,8 +309,14 @@ export class AuthService implements MemberAuth {
   /* Changes */
 
   async change(request: AuthRequest, caller: Caller, call?: Presence): Promise<void> {
-    if (request.type === "roleGrantPermission") await this.#grant(request, caller, call);
-    else await this.#propose(request, caller, undefined, call);
+    if (request.type === "roleGrantPermission") return await this.#grant(request, caller, call);
+    const isRevoke = request.type === "roleRevokePermission";
+    await this.#propose(
+      isRevoke ? { ...request, keepsWatches: false } : request,
+      caller,
+      undefined,
+      call,
+    );
   }
 
   /** Grants a permission so that it replaces the role's permission for the same range. */
@@ -330,7 +337,14 @@ export class AuthService implements MemberAuth {
     if (plan() === "grant") await grant();
     // This also covers a grant that a concurrent change has turned into a duplicate.
     if (plan() !== "replace") return;
-    const revoke = { type: "roleRevokePermission", role: name, key, rangeEnd } as const;
+    const keepsWatches = type !== PermissionType.WRITE;
+    const revoke = {
+      type: "roleRevokePermission",
+      role: name,
+      key,
+      rangeEnd,
+      keepsWatches,
+    } as const;
     await this.#propose(revoke, caller, undefined, call).catch((error: unknown) => {
       if (error !== errors.PermissionNotGranted) throw error;
     });
@@ -375,9 +389,10 @@ export class AuthService implements MemberAuth {
       case "userDelete":
         this.#simple.revoke((username) => username === request.name);
         return this.#notify();
+      case "roleRevokePermission":
+        return request.keepsWatches ? undefined : this.#notify();
       // A grant can also take a permission away, by replacing READWRITE with WRITE.
       case "roleGrantPermission":
-      case "roleRevokePermission":
       case "roleDelete":
       case "userRevokeRole":
         return this.#notify();
