@@ -16,6 +16,7 @@ export { compareShort } from "./compare-short.ts";
 export { copyShort } from "./copy-short.ts";
 export { BackgroundSync } from "./background-sync.ts";
 export { crc32c } from "./crc32c.ts";
+export { Deque } from "./deque.ts";
 export { freeBuffer } from "./free-buffer.ts";
 export { mapStrings, printable, printableLines } from "./printable.ts";
 export { ctlLine, shellLine, shellWord } from "./shell-word.ts";

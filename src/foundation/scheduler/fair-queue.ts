@@ -11,8 +11,7 @@
  * Invariants: the size and weight of a flow are the sums over its children; each child is in
  * exactly one of its parent's two lists; an empty flow is forgotten once it has no debt.
  */
-import { assert } from "#base";
-import { Deque } from "./deque.ts";
+import { assert, Deque } from "#base";
 import type { Lane, Requester } from "./requester.ts";
 
 /**
