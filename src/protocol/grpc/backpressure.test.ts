@@ -13,6 +13,7 @@ import {
 } from "#fakes";
 import { echo, World } from "../../../test/support/fixtures/grpc.ts";
 import { GRPC_LIMITS_DEFAULT, TURN_READ_BYTES } from "./limits.ts";
+import { BufferBudget } from "./message-reader.ts";
 import type { Method, ServerStream } from "./types.ts";
 
 test("GrpcServer: send returns false while the client is paused, then onDrain fires", () => {
@@ -305,3 +306,51 @@ test("GrpcServer: a connection opens calls and sends no request → it is closed
   peer.deliver();
   assert.equal(world.server.shed(1, 50_000).length, 1);
 });
+
+/** A call whose `side` is paused, with `count` numbered messages and the end waiting there. */
+function backlogged(side: "server" | "client", count: number) {
+  let server!: ServerStream;
+  const world = new World({
+    "/a.Echo/Chat": { kind: "stream", handle: (call) => void (server = call) },
+  });
+  const client = world.client().stream("/a.Echo/Chat");
+  world.settle();
+  const [sender, receiver] = side === "server" ? [client, server] : [server, client];
+  const received: number[] = [];
+  server.onHalfClose = client.onEnd = () => void received.push(-1);
+  receiver.pauseMessages();
+  for (let number = 0; number < count; number += 1) sender.send(uint32(number));
+  if (side === "server") client.halfClose();
+  else server.end();
+  world.settle();
+  const expected = [...Array.from({ length: count }, (_, number) => number), -1];
+  return { receiver, received, expected };
+}
+
+for (const side of ["server", "client"] as const) {
+  // Regression: each resume buffered all remaining messages again.
+  test(`paused call: a ${side} takes a backlog one message at a time → none is buffered again`, (t) => {
+    const { receiver, received, expected } = backlogged(side, 2_000);
+    receiver.onMessage = (message) => {
+      received.push(message.readUInt32BE(0));
+      receiver.pauseMessages();
+    };
+    const take = t.mock.method(BufferBudget.prototype, "take");
+    while (received.at(-1) !== -1) {
+      receiver.resumeMessages();
+      assert.equal(take.mock.callCount(), 0);
+    }
+    assert.deepEqual(received, expected);
+  });
+
+  test(`paused call: a ${side} pauses and resumes within each of 50 000 messages → all arrive in order`, () => {
+    const { receiver, received, expected } = backlogged(side, 50_000);
+    receiver.onMessage = (message) => {
+      receiver.pauseMessages();
+      receiver.resumeMessages();
+      received.push(message.readUInt32BE(0));
+    };
+    receiver.resumeMessages();
+    assert.deepEqual(received, expected);
+  });
+}

@@ -9,8 +9,9 @@ import {
   type PreparedHeaders,
   type Stream,
 } from "#http2";
+import { Inbox } from "./inbox.ts";
 import { type GrpcLimits, MESSAGE_PREFIX_BYTES } from "./limits.ts";
-import { type BufferBudget, compact, MessageReader } from "./message-reader.ts";
+import { type BufferBudget, MessageReader } from "./message-reader.ts";
 import { ResponseHead } from "./response-head.ts";
 import { writePrefix } from "./server-call.ts";
 import { codeOfReset } from "./status.ts";
@@ -76,8 +77,7 @@ export class ClientCall {
   #reader: MessageReader | undefined = undefined;
   #encoding = "";
   #isPaused = false;
-  #inbox: Buffer[] = [];
-  #inboxBytes = 0;
+  #inbox: Inbox | undefined = undefined;
   #heldEnd: { code: Code; message: string } | undefined = undefined;
   /** Framed messages sent before the stream could be opened. */
   #unsent: Buffer[] | undefined = undefined;
@@ -180,12 +180,11 @@ export class ClientCall {
   resumeMessages(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
-    const inbox = this.#inbox;
-    this.#inbox = [];
-    this.#host.budget.give(this.#inboxBytes);
-    this.#inboxBytes = 0;
-    for (const message of inbox) this.#receive(message);
-    if (this.#isPaused || this.isDone) return;
+    const isDrained = this.#inbox?.drain(
+      () => this.#isPaused,
+      (message) => this.onMessage?.(message),
+    );
+    if (isDrained === false || this.isDone) return;
     if (this.#stream !== undefined) this.#host.http2.resumeStream(this.#stream);
     if (this.#heldEnd !== undefined) this.#end(this.#heldEnd.code, this.#heldEnd.message);
   }
@@ -254,13 +253,10 @@ export class ClientCall {
       if (this.#response === undefined) this.#response = message;
       else this.#abort(Code.INTERNAL, "received more than one response to a unary call");
     } else if (this.#isPaused) {
-      const kept = compact(message);
-      if (!this.#host.budget.take(kept.length)) {
+      this.#inbox ??= new Inbox(this.#host.budget);
+      if (!this.#inbox.keep(message)) {
         this.#abort(Code.RESOURCE_EXHAUSTED, "too many unprocessed messages on this connection");
-        return;
       }
-      this.#inboxBytes += kept.length;
-      this.#inbox.push(kept);
     } else {
       this.onMessage?.(message);
     }
@@ -285,7 +281,6 @@ export class ClientCall {
     if (this.isDone) return;
     this.isUnprocessed = this.#stream === undefined;
     if (this.#stream !== undefined) this.#host.http2.resetStream(this.#stream, ErrorCode.CANCEL);
-    this.#inbox = [];
     this.#isPaused = false;
     this.#end(code, message);
   }
@@ -297,14 +292,13 @@ export class ClientCall {
 
   #end(code: Code, message: string): void {
     if (this.isDone) return;
-    if (this.#isPaused && this.#inbox.length > 0) {
+    if (this.#isPaused && this.#inbox?.isEmpty === false) {
       this.#heldEnd = { code, message };
       return;
     }
     this.isDone = true;
     if (this.#reader !== undefined) this.#reader.close();
-    this.#host.budget.give(this.#inboxBytes);
-    this.#inboxBytes = 0;
+    this.#inbox?.clear();
     const stream = this.#stream;
     if (stream !== undefined && !stream.isClosed && !stream.localEnded) {
       // The response is complete, so cancel the rest of the request.

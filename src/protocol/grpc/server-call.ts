@@ -14,9 +14,10 @@ import {
 } from "#http2";
 import type { CallMeter, CallTrace, Clock, PeerInfo } from "#io";
 import type { Exchange } from "./exchange.ts";
-import { type GrpcLimits, KEPT_MESSAGE_BYTES, MESSAGE_PREFIX_BYTES } from "./limits.ts";
+import { Inbox } from "./inbox.ts";
+import { type GrpcLimits, MESSAGE_PREFIX_BYTES } from "./limits.ts";
 import type { HeldStreams } from "./held-streams.ts";
-import { type BufferBudget, compact, type Gunzip, MessageReader } from "./message-reader.ts";
+import { type BufferBudget, type Gunzip, MessageReader } from "./message-reader.ts";
 import type { MethodEntry, RequestHead } from "./request-head.ts";
 import type { CallEnded } from "./server-options.ts";
 import { encodeStatusMessage } from "./status.ts";
@@ -71,10 +72,7 @@ export class Call implements Exchange, ServerStream {
    * once, without waiting for the client to half-close.
    */
   #hasRequest = false;
-  /** Request messages that arrived while the call was paused, oldest first. */
-  #inbox: Buffer[] | undefined = undefined;
-  /** Bytes taken from the connection's memory budget for `#request` or `#inbox`. */
-  #keptBytes = 0;
+  #inbox: Inbox | undefined = undefined;
   #isPaused = false;
   #isHalfCloseHeld = false;
   #hasHeaders = false;
@@ -279,9 +277,8 @@ export class Call implements Exchange, ServerStream {
       this.#host.heldStreams.done(this.#stream);
     }
     this.#reader = undefined;
-    this.#request = undefined;
-    this.#releaseBudget();
-    this.#inbox = undefined;
+    this.#takeRequest();
+    this.#inbox?.clear();
     const releases = this.#releases;
     if (releases === undefined) return;
     this.#releases = undefined;
@@ -359,40 +356,25 @@ export class Call implements Exchange, ServerStream {
     if (this.#request !== undefined || this.#hasRequest) {
       this.fail(Code.INTERNAL, TOO_MANY_REQUESTS);
     } else if (kind === "unary") {
-      if (this.#reserveBudget(message.length)) this.#request = message;
+      if (this.#host.budget.take(message.length)) this.#request = message;
+      else this.fail(Code.RESOURCE_EXHAUSTED, OVER_BUDGET);
     } else if (kind === "server_stream") {
       this.#hasRequest = true;
       this.#dispatch(message);
     } else if (this.#isPaused) {
-      this.#keep(message);
+      this.#inbox ??= new Inbox(this.#host.budget);
+      if (!this.#inbox.keep(message)) this.fail(Code.RESOURCE_EXHAUSTED, OVER_BUDGET);
     } else {
       this.onMessage?.(message);
     }
   }
 
-  #keep(message: Buffer): void {
-    const kept = compact(message);
-    if (!this.#reserveBudget(kept.length + KEPT_MESSAGE_BYTES)) return;
-    this.#inbox ??= [];
-    this.#inbox.push(kept);
-  }
-
-  /**
-   * Reserves `bytes` from the connection's memory budget for buffered messages. If the budget is
-   * exhausted, fails the call and returns false.
-   */
-  #reserveBudget(bytes: number): boolean {
-    if (!this.#host.budget.take(bytes)) {
-      this.fail(Code.RESOURCE_EXHAUSTED, "grpc: too many unprocessed messages on this connection");
-      return false;
-    }
-    this.#keptBytes += bytes;
-    return true;
-  }
-
-  #releaseBudget(): void {
-    this.#host.budget.give(this.#keptBytes);
-    this.#keptBytes = 0;
+  /** Removes the held request of a unary call, and returns its memory to the budget. */
+  #takeRequest(): Buffer | undefined {
+    const request = this.#request;
+    this.#request = undefined;
+    if (request !== undefined) this.#host.budget.give(request.length);
+    return request;
   }
 
   streamEnd(): void {
@@ -400,9 +382,7 @@ export class Call implements Exchange, ServerStream {
     if (this.#reader?.isInside === true) {
       this.fail(Code.INTERNAL, "unexpected EOF");
     } else if (this.#entry.method.kind === "unary") {
-      const request = this.#request;
-      this.#request = undefined;
-      this.#releaseBudget();
+      const request = this.#takeRequest();
       if (request === undefined) this.fail(Code.INTERNAL, NO_REQUEST);
       else this.#dispatch(request);
     } else if (this.#entry.method.kind === "server_stream") {
@@ -422,16 +402,11 @@ export class Call implements Exchange, ServerStream {
   resumeMessages(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
-    const inbox = this.#inbox;
-    this.#inbox = undefined;
-    this.#releaseBudget();
-    for (let at = 0; inbox !== undefined && at < inbox.length; at += 1) {
-      if (this.isOver) return;
-      // Check for a pause before each message, because the handler may pause again in `onMessage`.
-      if (this.#isPaused) this.#keep(inbox[at] as Buffer);
-      else this.onMessage?.(inbox[at] as Buffer);
-    }
-    if (this.#isPaused || this.isOver) return;
+    const isDrained = this.#inbox?.drain(
+      () => this.#isPaused,
+      (message) => this.onMessage?.(message),
+    );
+    if (isDrained === false || this.isOver) return;
     this.#host.http2.resumeStream(this.#stream);
     if (!this.#isHalfCloseHeld) return;
     this.#isHalfCloseHeld = false;
@@ -458,6 +433,7 @@ export class Call implements Exchange, ServerStream {
   }
 }
 
+const OVER_BUDGET = "grpc: too many unprocessed messages on this connection";
 // grpc-go's error messages.
 const NO_REQUEST =
   "cardinality violation: received no request message from non-client-streaming RPC";
