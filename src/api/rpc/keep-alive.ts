@@ -19,11 +19,10 @@ import { retriesNoConnection } from "./failover/retries.ts";
 import { holdOpen } from "./open-calls.ts";
 
 /**
- * The most unanswered renewals on one stream. At this limit, reading from the stream pauses. A
- * longer queue would time out: a renewal's timeout starts when it is read, and a follower forwards
- * only a few hundred renewals per second to the leader.
+ * The unanswered renewals that every stream may have. Beyond them, reading from the stream pauses
+ * unless the member has room for more. A renewal's timeout starts when it is read.
  */
-const PENDING_MAX = 32;
+const PENDING_MIN = 32;
 
 interface Renewal {
   readonly id: bigint;
@@ -42,7 +41,7 @@ class KeepAliveCall implements MovableStream {
   readonly #context: RpcContext;
   readonly #call: ServerStream;
   /** The renewals that have not been answered yet, oldest first. */
-  readonly #pending: Renewal[] = [];
+  readonly #pending = new Set<Renewal>();
   #isHalfClosed = false;
   /** Set while the client is not reading its responses. */
   #isFull = false;
@@ -54,7 +53,8 @@ class KeepAliveCall implements MovableStream {
       const { id } = decodeLeaseKeepAliveRequest(bytes);
       const sinceMs = context.clock.monotonicMs();
       const renewal = { id, sinceMs, isAskedHere: false, forwarded: undefined };
-      if (this.#pending.push(renewal) >= PENDING_MAX) call.pauseMessages();
+      this.#pending.add(renewal);
+      if (!this.#hasRoom()) call.pauseMessages();
       this.#ask(renewal);
     };
     call.onDrain = () => {
@@ -66,7 +66,8 @@ class KeepAliveCall implements MovableStream {
       this.#goOn();
     };
     call.atEnd(() => {
-      for (const { forwarded } of this.#pending.splice(0)) forwarded?.remote.cancel();
+      for (const { forwarded } of this.#pending) forwarded?.remote.cancel();
+      this.#pending.clear();
     });
   }
 
@@ -82,7 +83,7 @@ class KeepAliveCall implements MovableStream {
     // Redirect only if a renewal is overdue: the leader can still answer renewals while this
     // member's disk hangs.
     const overdueMs = clock.monotonicMs() - member.serving.thresholdTicks * heartbeatMs;
-    const isOverdue = this.#pending.some(({ sinceMs }) => sinceMs <= overdueMs);
+    const isOverdue = this.#pending.values().some(({ sinceMs }) => sinceMs <= overdueMs);
     if (isOverdue && retriesNoConnection(call)) failover.redirectStream(call, true);
     return 0;
   }
@@ -111,7 +112,7 @@ class KeepAliveCall implements MovableStream {
 
   #refused(renewal: Renewal, error: EtcdError): void {
     renewal.isAskedHere = false;
-    if (renewal.forwarded === undefined && this.#pending.includes(renewal)) {
+    if (renewal.forwarded === undefined && this.#pending.has(renewal)) {
       refuseCall(this.#context, this.#call, error);
     }
   }
@@ -140,9 +141,7 @@ class KeepAliveCall implements MovableStream {
   }
 
   #answer(renewal: Renewal, revision: number, ttlSeconds: number): void {
-    const at = this.#pending.indexOf(renewal);
-    if (at < 0) return;
-    this.#pending.splice(at, 1);
+    if (!this.#pending.delete(renewal)) return;
     const { member, writer } = this.#context;
     writer.reset();
     encodeLeaseKeepAliveResponse(writer, headerOf(member, revision), {
@@ -156,8 +155,15 @@ class KeepAliveCall implements MovableStream {
     this.#goOn();
   }
 
+  #hasRoom(): boolean {
+    if (this.#pending.size < PENDING_MIN) return true;
+    // The member counts only the renewals that it sends to the leader itself.
+    const { member } = this.#context;
+    return member.leases.hasRoomForRenewals && !member.isQuarantined && !this.isForwarded;
+  }
+
   #goOn(): void {
-    if (!this.#isFull && this.#pending.length < PENDING_MAX) this.#call.resumeMessages();
-    if (this.#isHalfClosed && this.#pending.length === 0) this.#call.end();
+    if (!this.#isFull && this.#hasRoom()) this.#call.resumeMessages();
+    if (this.#isHalfClosed && this.#pending.size === 0) this.#call.end();
   }
 }

@@ -2,6 +2,7 @@
  * A call to a handler of a simulated member. As from a socket, the member gets what the client does
  * in order, in a turn of its own, and not while it is paused.
  */
+import { Deque } from "#base";
 import type { SimulatedProcess } from "#fakes";
 import { type CallOrigin, LocalCall, wholeMessages } from "#grpc";
 import type { ClusterNode } from "./node.ts";
@@ -22,7 +23,7 @@ interface CallEvents {
 export class NodeCall {
   readonly #process: SimulatedProcess;
   readonly #call: LocalCall;
-  readonly #unread: Buffer[] = [];
+  readonly #unread = new Deque<Buffer>();
 
   constructor(node: ClusterNode, path: string, origin: Partial<CallOrigin>, events: CallEvents) {
     const { process } = node;
@@ -54,7 +55,7 @@ export class NodeCall {
   }
 
   #deliver(): void {
-    while (!this.#call.isPaused && this.#unread.length > 0) {
+    while (!this.#call.isPaused && this.#unread.first !== undefined) {
       this.#call.request(this.#unread.shift() as Buffer);
     }
   }

@@ -1,10 +1,17 @@
-/** Renewals on a follower that exchanges Raft messages with its leader, but cannot dial it. */
+/** Renewals on a follower that has many of them, or that cannot dial its leader. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { errors } from "#errors";
 import { sleep } from "#io";
-import { MessageType } from "#wire";
+import {
+  decodeLeaseKeepAliveResponse,
+  encodeLeaseKeepAliveRequest,
+  marshal,
+  MessageType,
+} from "#wire";
+import { RENEW } from "./failover-world.ts";
 import { SimulatedCluster } from "./harness.ts";
+import { NodeCall } from "./node-call.ts";
 import type { ClusterNode } from "./node.ts";
 
 const LEASE = -7n;
@@ -30,7 +37,7 @@ async function setUp(t: TestContext, dialFailsAfterMs: number) {
   };
   const renew = (id = LEASE): Promise<number> =>
     cluster.ask<number>(follower, (member, waiter) => member.leases.keepAlive(id, waiter));
-  return { cluster, leader, dials, messages, renew };
+  return { cluster, leader, follower, dials, messages, renew };
 }
 
 for (const [what, failsAfterMs] of [
@@ -75,4 +82,49 @@ test("renewal: the dial hangs, and the leader ignores the messages → it fails 
   const { cluster, messages, renew } = await setUp(t, 60_000);
   messages.toLose = Number.POSITIVE_INFINITY;
   await assert.rejects(cluster.settled(renew(), 7_200), errors.Timeout);
+});
+
+/** Sends `count` renewals on one stream of a follower, whose HTTP requests each take 10 ms. */
+async function flood(t: TestContext, count: number, isLeaderEtcd: boolean) {
+  const { cluster, leader, follower, dials, messages } = await setUp(t, 0);
+  const { network, negotiation } = follower.running.core;
+  const http = { open: 0, openMax: 0 };
+  dials.restore();
+  const keepAlive = network.keepAlive.bind(network);
+  t.mock.method(network, "keepAlive", async (to: bigint, id: bigint) => {
+    http.openMax = Math.max(http.openMax, ++http.open);
+    await sleep(follower.process, 10);
+    return keepAlive(to, id).finally(() => (http.open -= 1));
+  });
+  if (isLeaderEtcd) {
+    t.mock.method(network, "isHoldfast", () => false);
+    t.mock.getter(negotiation, "hasEtcd", () => true);
+  }
+  const ttls: number[] = [];
+  const call = new NodeCall(
+    follower,
+    RENEW,
+    {},
+    {
+      onMessage: (bytes) => ttls.push(decodeLeaseKeepAliveResponse(bytes).ttlSeconds) > 0,
+      onEnd: (error) => assert.equal(ttls.length, count, error),
+    },
+  );
+  const renewal = marshal(encodeLeaseKeepAliveRequest, { id: LEASE });
+  for (let sent = 0; sent < count; sent += 1) call.send(renewal);
+  await cluster.until(() => ttls.length === count, "all responses", 2_000);
+  assert.deepEqual(new Set(ttls), new Set([TTL_SECONDS]));
+  assert.equal(cluster.read(leader, "held"), "v");
+  return { http, messages };
+}
+
+test("renewal: 50 000 on one stream of a follower → batched, and all answered within 2 s (LE-04)", async (t) => {
+  const { http, messages } = await flood(t, 50_000, false);
+  assert.equal(http.openMax, 8);
+  assert.ok(messages.count < 200, `${messages.count} messages`);
+});
+
+test("renewal: many on one stream, and the leader runs etcd → 32 at a time, all by HTTP (LE-04)", async (t) => {
+  const { http, messages } = await flood(t, 500, true);
+  assert.deepEqual([http.openMax, messages.count], [32, 0]);
 });

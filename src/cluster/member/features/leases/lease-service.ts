@@ -14,6 +14,9 @@ import type { Waiter } from "../../core/common/types.ts";
 /** The shortest TTL, in election timeouts. */
 export const LEASE_TTL_ELECTIONS_MIN = 1.5;
 
+/** The unanswered renewals of all streams, up to which a member asks for more. */
+const RENEWALS_OPEN_MAX = 2_048;
+
 /** The leader has too little memory to list all keys that are attached to the lease. */
 const TOO_MANY_KEYS = new EtcdError(
   "TooManyLeaseKeys",
@@ -29,6 +32,8 @@ export interface MemberLeases {
   effectiveTtlSeconds(ttlSeconds: number): number;
   /** Yields the renewed TTL in seconds, or 0 for an unknown or expired lease (LE-04). */
   keepAlive(leaseId: bigint, waiter: Waiter<number>): void;
+  /** Whether further renewals would be batched with the unanswered ones, and not wait for them. */
+  readonly hasRoomForRenewals: boolean;
   /** A lease's granted and remaining TTL, as answered by the leader (LE-05). */
   times(
     leaseId: bigint,
@@ -62,6 +67,7 @@ export interface LeaseServiceOptions {
 export class LeaseService implements MemberLeases {
   readonly #options: LeaseServiceOptions;
   readonly #leaderLeases: LeaderLeases;
+  #openRenewals = 0;
 
   constructor(options: LeaseServiceOptions) {
     this.#options = options;
@@ -93,8 +99,14 @@ export class LeaseService implements MemberLeases {
     return Math.max(ttlSeconds, leastSeconds);
   }
 
+  get hasRoomForRenewals(): boolean {
+    // An etcd leader takes one renewal for each HTTP request, so a long queue would time out.
+    return this.#openRenewals < RENEWALS_OPEN_MAX && !this.#options.negotiation.hasEtcd;
+  }
+
   keepAlive(leaseId: bigint, waiter: Waiter<number>): void {
     const { forwarder, routes } = this.#options;
+    this.#openRenewals += 1;
     forwarder.ask<number>(
       {
         here: (answer) => this.renewHere(leaseId, answer),
@@ -102,9 +114,15 @@ export class LeaseService implements MemberLeases {
         isRepeatable: true,
       },
       {
-        done: (ttlSeconds) => waiter.done(ttlSeconds),
-        refused: (error) =>
-          error === errors.LeaseNotFound ? waiter.done(0) : waiter.refused(error),
+        done: (ttlSeconds) => {
+          this.#openRenewals -= 1;
+          waiter.done(ttlSeconds);
+        },
+        refused: (error) => {
+          this.#openRenewals -= 1;
+          if (error === errors.LeaseNotFound) waiter.done(0);
+          else waiter.refused(error);
+        },
       },
     );
   }

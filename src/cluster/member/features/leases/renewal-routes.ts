@@ -1,7 +1,8 @@
 /**
- * Forwards a follower's lease renewals to the leader, normally by HTTP, as in etcd. A member that
- * cannot dial its leader still exchanges Raft messages with it, so a renewal that gets no HTTP
- * response is also sent as a RENEW message. etcd ignores this message.
+ * Forwards a follower's lease renewals to the leader, normally by HTTP, as in etcd. They travel in
+ * batches, as RENEW messages, if there are too many for one request each, or if HTTP gets no
+ * response: a member that cannot dial its leader still exchanges Raft messages with it. etcd
+ * ignores these messages.
  */
 import { EtcdError, errors } from "#errors";
 import type { Entropy, Timers } from "#io";
@@ -24,6 +25,8 @@ const REPEAT_TICKS = 10;
  * POST.
  */
 const GATHER_MS = 10;
+/** The HTTP requests in flight at which further renewals are batched instead of queued. */
+const HTTP_REQUESTS_MAX = 8;
 /**
  * A message's `context` consists of 16-byte rows: a ticket that identifies the renewal, then the
  * lease ID in a request, or the TTL in a response.
@@ -34,7 +37,7 @@ const ROWS_MAX = 4_096;
 
 export interface RenewalRoutesOptions {
   readonly id: bigint;
-  readonly network: Pick<PeerNetwork, "keepAlive" | "send">;
+  readonly network: Pick<PeerNetwork, "isHoldfast" | "keepAlive" | "send">;
   readonly repair: { sends(message: Message): boolean };
   readonly renewHere: (leaseId: bigint, waiter: Waiter<number>) => void;
   readonly timers: Timers;
@@ -45,6 +48,8 @@ interface Renewal {
   readonly ticket: bigint;
   readonly leader: bigint;
   readonly leaseId: bigint;
+  /** Whether it is sent as a message only because HTTP is busy. */
+  readonly isOverflow: boolean;
   readonly result: PromiseWithResolvers<number>;
   sendAtTick: number;
   /** The tick at which the renewal fails; Infinity while its HTTP request is pending. */
@@ -75,18 +80,22 @@ export class RenewalRoutes {
   /** Like `PeerNetwork.keepAlive`, but may resolve to 0 for an unknown lease. */
   renew(leader: bigint, leaseId: bigint): Promise<number> {
     this.#ticket = (this.#ticket ?? this.#options.entropy.bytes(8).readBigUInt64BE(0) >> 1n) + 1n;
+    const isOverflow =
+      this.#httpRequests >= HTTP_REQUESTS_MAX && this.#options.network.isHoldfast(leader);
     const renewal: Renewal = {
       ticket: this.#ticket,
       leader,
       leaseId,
+      isOverflow,
       result: Promise.withResolvers<number>(),
       sendAtTick: this.#ticks + SILENCE_TIMEOUT_TICKS,
-      failAtTick: this.#ticks + SILENCE_TIMEOUT_TICKS,
+      failAtTick: this.#ticks + (isOverflow ? REPEAT_TICKS : SILENCE_TIMEOUT_TICKS),
     };
     this.#pending.set(renewal.ticket, renewal);
-    if (leader === this.#undialable) this.#byMessage(renewal);
+    const isByMessage = isOverflow || leader === this.#undialable;
+    if (isByMessage) this.#byMessage(renewal);
     // While HTTP to the leader is down, try one request at a time, to notice when it recovers.
-    if (leader !== this.#undialable || this.#httpRequests === 0) void this.#byHttp(renewal);
+    if (!isByMessage || this.#httpRequests === 0) void this.#byHttp(renewal);
     return renewal.result.promise;
   }
 
@@ -155,7 +164,7 @@ export class RenewalRoutes {
   #answered(leader: bigint, ticket: bigint, ttlSeconds: number): void {
     const renewal = this.#pending.get(ticket);
     if (renewal?.leader !== leader) return;
-    this.#undialable = leader;
+    if (!renewal.isOverflow) this.#undialable = leader;
     this.#settle(renewal, ttlSeconds);
   }
 
