@@ -26,7 +26,7 @@ function proposal(incarnation: string): Entry {
   return { type: EntryType.NORMAL, term: 2, index: 5, data };
 }
 
-/** Without `sender`, the message has no incarnation ID, like those of etcd and Holdfast 0.1. */
+/** Without `sender`, the message has no incarnation ID, like those of etcd. */
 function message(type: number, sender?: { filter: IncarnationFilter }, entries: Entry[] = []) {
   const sent: Message = { ...emptyRaftMessage(), type, from: 2n, entries };
   sender?.filter.sends(sent);

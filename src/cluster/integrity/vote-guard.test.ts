@@ -49,7 +49,7 @@ for (const [name, own, peer, votes] of CASES) {
   });
 }
 
-test("VoteGuard, strict: a peer of 0.7.0 sends no lists → the member goes by its own", () => {
+test("VoteGuard, strict: a peer sends no lists → the member goes by its own", () => {
   const guard = guardOf(1n, { 10: TWO });
   guard.compared({ ...emptyRaftMessage(), from: 2n, rejectHint: 2, logTerm: 2, index: 20 });
   assert.equal(guard.mayHelpElect(CANDIDATE), true);

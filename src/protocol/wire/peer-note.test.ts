@@ -34,7 +34,7 @@ test("encodeRaftMessage: the rollback-detection field (`note`) round-trips with 
   assert.deepEqual(decodeRaftMessage(marshal(encodeRaftMessage, message)), message);
 });
 
-test("decodeRaftMessage: field 2004, which releases up to 0.5.0 send → skipped", () => {
+test("decodeRaftMessage: the reserved field 2004 → skipped", () => {
   const message = { ...emptyRaftMessage(), type: MessageType.APP_RESP, index: 5 };
   const bytes = Buffer.concat([marshal(encodeRaftMessage, message), Buffer.of(0xa0, 0x7d, 1)]);
   assert.deepEqual(decodeRaftMessage(bytes), message);

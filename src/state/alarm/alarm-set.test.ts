@@ -119,7 +119,7 @@ test("AlarmSet: malformed rows are ignored", () => {
   assert.deepEqual(openAlarms(backend).list(), []);
 });
 
-test("AlarmSet: an optional alarm (one that older releases skip) survives a restart, and is cleared together with an equal cluster-wide alarm", () => {
+test("AlarmSet: an optional alarm (one that etcd skips) survives a restart, and is cleared together with an equal cluster-wide alarm", () => {
   const backend = new MemoryBackend();
   const scoped = { alarm: CORRUPT, memberId: 1n, isScoped: true };
   openAlarms(backend).apply({ action: ACTIVATE, ...scoped, isOptional: true });

@@ -264,7 +264,7 @@ test("takeover: members with a location each all upload", async () => {
   assert.deepEqual(cluster.uploaders, [1n, 2n]);
 });
 
-test("takeover: a member of an earlier release always uploads → the upgraded ones stand by", async () => {
+test("takeover: one member always uploads → the others stand by", async () => {
   const cluster = new Uploaders(await FakeMember.open(), {});
   cluster.start(3n, { hasOneUploader: false });
   await cluster.pass(3);

@@ -42,7 +42,6 @@ test("plan: each host outside the voter zones gets a replica, which is neither p
       [`a:e b:e c:e:dead ${REPLICAS}`, "[no-standby]"],
       ["a:e b:e c:e:dead d:e:standby x:w:learner,joining", "add d as a learner"],
       [`${VOTERS} ${nine} q:w:standby`, "[voter-zones]"],
-      [`${VOTERS} x:w:standby,old`, "[voter-zones]"],
     ],
     EAST,
   );
@@ -135,7 +134,10 @@ test("plan: --voter-zones is stored once, and only if it moves no vote", () => {
   };
   assert.equal(textWith(VOTERS, ["e"]), "set the voter zones to e");
   assert.match(textWith(VOTERS, ["w"]), /not in effect.*fleet voter-zones w/);
-  assert.match(textWith("a:e b:e c:e:old", ["e"]), /not in effect.*which c is not known to run/);
+  assert.match(
+    textWith("a:e b:e c:e:old", ["e"]),
+    /not in effect.*c is not known to support voter zones/,
+  );
   assert.match(textWith(VOTERS, ["w"], EAST), /are healthy/);
   assert.match(textWith(VOTERS, ["e"], { voterZones: [] }), /are healthy/);
 });
@@ -167,7 +169,7 @@ test("planCommand: voter zones change only if enough members there are ready", (
     [`${VOTERS} x:w:learner y:w:learner z:w:standby`, ["w"], /has 2 ready; start more hosts/],
     [`${VOTERS} ${REPLICAS},small`, ["w"], /has 2 ready; z cannot vote: too small/],
     [`${VOTERS} ${REPLICAS}`, ["e", "west"], /no host is in zone "west"/],
-    [`${VOTERS} ${REPLICAS},old`, ["w"], /0\.5\.0 or later/],
+    [`${VOTERS} ${REPLICAS},old`, ["w"], /z is not known to support voter zones/],
     [`${VOTERS} ${REPLICAS}`, [], /x, y, z could become voters; first drain/],
   ];
   for (const [hosts, zones, says] of refusals) assert.throws(() => set(hosts, zones), says);

@@ -46,7 +46,6 @@ const BOOTSTRAPPED: PeerReport = {
   origin: "empty",
   holdsData: false,
 };
-const OF_0_2 = { origin: undefined, holdsData: undefined, tokenIds: undefined };
 
 function decide(reports: PeerReport[], isNew = true): string {
   const start = decideEmptyStart(reports, {
@@ -62,14 +61,12 @@ test("decideEmptyStart: a cluster with other IDs is rejoined only if it knows th
   assert.equal(decide([{ ...SERVING, tokenIds: ["bb"] }]), "configured");
   assert.equal(decide([{ ...SERVING, tokenIds: [] }]), "configured");
   assert.equal(decide([{ ...SERVING, tokenIds: ["bb"] }], false), "replace 13");
-  assert.equal(decide([{ ...SERVING, ...OF_0_2 }]), "replace 13");
 });
 
 test("decideEmptyStart: an empty member never bootstraps while a peer restored from a backup is waiting for it", () => {
   assert.equal(decide([RESTORED]), "join 13");
   assert.equal(decide([RESTORED], false), "join 13");
   assert.equal(decide([{ ...RESTORED, ...SAME_IDS }]), "join 3");
-  assert.equal(decide([{ ...RESTORED, ...OF_0_2 }]), "join 13");
   assert.equal(decide([{ ...RESTORED, data: { keys: 0, revision: 1 } }]), "join 13", "only users");
   assert.equal(decide([BOOTSTRAPPED, RESTORED]), "join 13");
   assert.equal(decide([BOOTSTRAPPED, { ...RESTORED, tokenIds: ["bb"] }]), "awaited");

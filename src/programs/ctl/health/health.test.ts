@@ -249,7 +249,7 @@ test("health: the others are silent, and could have a quorum → no claim that i
   assert.match(ofTwo?.action ?? "", /holdfast disaster/);
 });
 
-test("health: etcd or an earlier release → healthy, and it says what was not checked", async () => {
+test("health: etcd → healthy, and it says what was not checked", async () => {
   const all = await found(ETCD);
   assert.deepEqual([all.verdict, all.leader], ["healthy", "a"]);
   assert.deepEqual(codesOf(all), Array(3).fill("partly-checked"));
