@@ -257,9 +257,8 @@ function connectionFailure(error: unknown, { origin }: URL): Failure {
   const cause = (errorText(error) || code).replaceAll(/\/\/\S*@/g, "//").trim();
   if (/CERT|UNABLE_TO_VERIFY/.test(code)) {
     const remedy = "check the endpoint's name, or set AWS_CA_BUNDLE to its CA certificate";
-    return new Failure(
-      `the certificate of ${origin}, or of an HTTPS proxy before it, is not trusted: ${cause}; ${remedy}`,
-    );
+    const whose = `${origin}, or of an HTTPS proxy before it,`;
+    return new Failure(`the certificate of ${whose} is not trusted: ${cause}; ${remedy}`);
   }
   const message = `connection to ${origin} failed: ${cause}; check the address and the network`;
   return new Failure(message, { isTransient: true });

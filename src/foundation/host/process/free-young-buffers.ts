@@ -1,6 +1,6 @@
 /**
- * Frees the buffers of messages soon after their use. They lie outside the heap, so they hardly fill
- * V8's young generation, and V8 would let tens of megabytes of dead ones pile up.
+ * Frees the buffers of messages soon after their use. They lie outside the heap, so they hardly
+ * fill V8's young generation, and V8 would let tens of megabytes of dead ones pile up.
  */
 import type { Timer, Timers } from "#io";
 

@@ -163,7 +163,7 @@ test("AuthService: a role has a permission beside a later, lower one → a warni
   );
 });
 
-test("AuthService: a permission is lowered beside another → watches are judged only on the result, unless it ends reading", async () => {
+test("AuthService: a permission is lowered beside another → watches are checked only on the result, unless it ends reading", async () => {
   for (const [lowered, expected] of [
     [0, [[0, 0]]],
     [1, [[0], [0, 1]]],
@@ -175,12 +175,12 @@ test("AuthService: a permission is lowered beside another → watches are judged
     };
     apply({ type: "roleAdd", name: "app" });
     for (const request of [grant(0, ""), grant(2, "b")]) apply(request);
-    const judged = [];
+    const checked = [];
     service.onChange(() =>
-      judged.push(service.store.role("app").permissions.map(({ type }) => type)),
+      checked.push(service.store.role("app").permissions.map(({ type }) => type)),
     );
     await service.change(grant(lowered, "b"), ANONYMOUS);
-    assert.deepEqual(judged, expected);
+    assert.deepEqual(checked, expected);
   }
 });
 
