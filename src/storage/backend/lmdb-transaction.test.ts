@@ -69,7 +69,7 @@ test("writeTransaction: a refused put, or an error of the caller → nothing is 
   assert.deepEqual([get("key", "b"), get("local", "last")], ["b", "last"]);
 });
 
-test("writeTransaction: the process exits half-way → it does not hang, and nothing is written", async (t) => {
+test("writeTransaction: the process exits half-way → it does not hang, and nothing is written or printed", async (t) => {
   const { path, get } = setUp(t);
   const from = (name: string) => JSON.stringify(import.meta.resolve(`./${name}.ts`));
   for (const exit of ["process.exit(7)", "await sleep(200); process.exit(7)"]) {
@@ -86,7 +86,7 @@ test("writeTransaction: the process exits half-way → it does not hang, and not
     const options = { timeout: 120_000, killSignal: "SIGKILL" } as const;
     await assert.rejects(promisify(execFile)(process.execPath, parts, options), {
       code: 7,
-      stderr: /^do_write error/m,
+      stderr: "",
     });
     assert.equal(get("key", "a"), undefined);
   }

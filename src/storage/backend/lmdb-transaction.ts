@@ -11,9 +11,12 @@
  * Format: instructions are aligned to 8 bytes: kind and flags u32 | table u32, then for a key its
  *   length u32 | key | zeros, and for a put the value's length u32 | its address f64.
  */
+import { closeSync, openSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isMainThread } from "node:worker_threads";
 import * as lmdb from "lmdb";
 import { assert, errorText } from "#base";
+import { bindNative } from "#native";
 import { BackendFailed } from "./errors.ts";
 import type { Environment } from "./lmdb-env.ts";
 import { putOperation, readOperation } from "./operation.ts";
@@ -22,7 +25,7 @@ import { TABLE_NAMES } from "./types.ts";
 const [BEGIN_BLOCK, END_BLOCK, JUMP, DELETE, PUT] = [1, 2, 3, 13, 15];
 const APPEND = 0x20000;
 /** Flags that lmdb-js's writer thread sets on an instruction. */
-const [IS_WAITING, HAS_FAILED] = [0x2000000, 0x4000000];
+const [IS_WAITING, HAS_FAILED, IS_ROLLED_BACK] = [0x2000000, 0x4000000, 0x40000000];
 /** The maximum size of an instruction, excluding its key. */
 const INSTRUCTION_BYTES = 36;
 const JUMP_BYTES = 16;
@@ -32,6 +35,8 @@ const JUMP_BYTES = 16;
  */
 const SLICE_BYTES = 512 * 1024;
 const POLL_MS_MAX = 100;
+/** How long an exit hides stderr from the writer thread. If exceeded: it may print an error. */
+const ROLL_BACK_MS_MAX = 2_000;
 /** With no flags, `transactionSync` joins the writer thread's transaction and does not commit. */
 const JOIN = 0;
 /**
@@ -133,6 +138,15 @@ class Slice {
     return Atomics.load(this.#words, this.#end / 4) === IS_WAITING;
   }
 
+  /** Blocks until the writer thread has rolled back the transaction that this slice ends. */
+  awaitRollBack(): void {
+    const pause = new Int32Array(new SharedArrayBuffer(4));
+    for (let ms = 0; ms < ROLL_BACK_MS_MAX; ms += 1) {
+      if ((Atomics.load(this.#words, this.#end / 4) & IS_ROLLED_BACK) !== 0) return;
+      Atomics.wait(pause, 0, 0, 1);
+    }
+  }
+
   /** Whether a put failed. The thread only flags an out-of-order append, and does not abort. */
   get hasLostPut(): boolean {
     return this.#puts.some((word) => ((this.#words[word] as number) & HAS_FAILED) !== 0);
@@ -154,7 +168,25 @@ const running = new Map<Environment, Transaction>();
  * Aborts all running transactions at process exit. Exit waits for the thread pool, so a writer
  * thread that is waiting for its next slice would hang it.
  */
-const abortAll = (): void => running.forEach((transaction) => transaction.abort());
+function abortAll(): void {
+  // The thread reports an abort as "do_write error", although the WAL has all that it discards.
+  withoutStderr(() => running.forEach((transaction) => transaction.abortAndWait()));
+}
+
+function withoutStderr(run: () => void): void {
+  const libc = bindNative({ dup: "int dup(int)", dup2: "int dup2(int, int)" })?.functions;
+  const saved = Number(libc?.dup(2) ?? -1);
+  if (libc === undefined || saved < 0) return run();
+  const sink = openSync("/dev/null", "w");
+  libc.dup2(sink, 2);
+  try {
+    run();
+  } finally {
+    libc.dup2(saved, 2);
+    closeSync(sink);
+    closeSync(saved);
+  }
+}
 
 class Transaction {
   /** Whether all operations have been handed to the writer thread. */
@@ -215,6 +247,12 @@ class Transaction {
     nativeAddon.write(this.#env.address, 0);
   }
 
+  abortAndWait(): void {
+    if (this.#state !== "writing") return;
+    this.abort();
+    this.#aborting.awaitRollBack();
+  }
+
   /** Resolves to LMDB's error code, or to 0 if the transaction is committed. */
   get ended(): Promise<number> {
     return this.#ended.promise;
@@ -257,6 +295,10 @@ export async function writeTransaction(
   operations: AsyncIterable<readonly Buffer[]> | Iterable<readonly Buffer[]>,
   lastOperation: () => Buffer,
 ): Promise<void> {
+  if (!isMainThread) {
+    const parts = (await Array.fromAsync(operations)).flat();
+    return writeOnThisThread(environment, parts, lastOperation);
+  }
   assert(!running.has(environment), "lmdb: a store must have one write transaction at a time");
   const { env } = environment.root as unknown as Native;
   const before = env.info().lastTxnId;
@@ -277,6 +319,38 @@ export async function writeTransaction(
   if (code !== 0) throwError(code);
   assert(transaction.isComplete, "lmdb: an aborted transaction must not be committed");
   assert(env.info().lastTxnId === before + 1, "lmdb: a batch must be exactly one transaction");
+}
+
+/**
+ * For a member in a worker thread. A worker can be terminated at any point, without an "exit"
+ * event, and its end would then wait forever for a writer thread that waits for the next slice.
+ */
+function writeOnThisThread(
+  { root, tables }: Environment,
+  parts: readonly Buffer[],
+  lastOperation: () => Buffer,
+): void {
+  const databases = TABLE_NAMES.map((name) => tables.get(name));
+  const write = (part: Buffer): void => {
+    for (let at = 0; at < part.length;) {
+      const { table, isDelete, isAppended, keyAt, valueAt, end } = readOperation(part, at);
+      const database = databases[table];
+      assert(end <= part.length && database !== undefined, "lmdb: malformed operation");
+      const key = part.subarray(keyAt, valueAt);
+      if (isDelete) database.removeSync(key);
+      else {
+        const isPut: unknown = database.putSync(key, part.subarray(valueAt, end), {
+          append: isAppended,
+        });
+        assert(isPut !== false, "lmdb: an appended key must be the greatest of its table");
+      }
+      at = end;
+    }
+  };
+  root.transactionSync(() => {
+    for (const part of parts) write(part);
+    write(lastOperation());
+  });
 }
 
 function throwError(code: number): never {

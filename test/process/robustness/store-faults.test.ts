@@ -161,30 +161,3 @@ describe("store faults", { skip }, () => {
     assert.equal((await server.exited).code, 1);
   });
 });
-
-test("known issue: a worker thread is terminated during a commit → the termination hangs", {
-  skip: SKIP_UNLESS_LONG,
-}, async () => {
-  const inWorker = `
-    import { parentPort } from "node:worker_threads";
-    import { openEnvironment } from "./src/storage/backend/lmdb-env.ts";
-    import { writeTransaction } from "./src/storage/backend/lmdb-transaction.ts";
-    async function* operations() {
-      yield [];
-      parentPort.postMessage("writing");
-      await new Promise(() => {});
-    }
-    await writeTransaction(openEnvironment("${temporaryDirectory("worker")}/store"), operations());`;
-  const script = `
-    import { once } from "node:events";
-    import { setTimeout as sleep } from "node:timers/promises";
-    import { Worker } from "node:worker_threads";
-    const worker = new Worker(${JSON.stringify(inWorker)}, { eval: true });
-    await once(worker, "message");
-    console.log(await Promise.race([worker.terminate(), sleep(3000, "hangs")]));
-    process.kill(process.pid, "SIGKILL");`;
-  const { stdout, stderr } = await run(process.execPath, ["--input-type=module", "-e", script], {
-    cwd: ROOT,
-  });
-  assert.equal(stdout, "hangs\n", stderr);
-});
