@@ -3,6 +3,7 @@
  * signal has more than ten listeners, and adding a listener takes linear time.
  */
 import type { Timers } from "#io";
+import { cancelled } from "./error.ts";
 
 type Listener = (() => void) | { handleEvent(): void };
 
@@ -37,13 +38,22 @@ export function offAbort(signal: AbortSignal | undefined, listener: Listener): v
 }
 
 /** Settles like `work`, or rejects with the signal's reason. The work is not cancelled. */
-export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+export function untilAborted<T>(
+  work: Promise<T>,
+  signal: AbortSignal,
+  reason = (): unknown => signal.reason,
+): Promise<T> {
   return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason);
+    const abort = (): void => reject(reason());
     if (signal.aborted) abort();
     else onAbort(signal, abort);
     work.finally(() => offAbort(signal, abort)).then(resolve, reject);
   });
+}
+
+/** Like `untilAborted`, for a caller's signal, whose reason is always "context canceled". */
+export function unlessCancelled<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  return signal === undefined ? work : untilAborted(work, signal, cancelled);
 }
 
 /** Resolves after `delayMs`, or as soon as `signal` is aborted. */

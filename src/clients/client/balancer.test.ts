@@ -251,24 +251,38 @@ test("Balancer: an unpinned call never goes to an endpoint that is not configure
   world.client.close();
 });
 
-test("endpoints: of two clusters → one warning, but none if all of them change their cluster", async () => {
+test("endpoints: of two clusters → calls fail until the connected ones agree", async () => {
   const world = new World(2);
-  const putToAll = async (...clusterIds: bigint[]): Promise<void> => {
+  const belongTo = (...clusterIds: bigint[]): void => {
     for (const [at, server] of world.servers.entries()) {
-      server.kill();
-      server.isDown = false;
       server.behavior = () => headerAnswer(10, clusterIds[at]);
     }
+  };
+  const restartAs = async (...clusterIds: bigint[]): Promise<void> => {
+    for (const server of world.servers) {
+      server.kill();
+      server.isDown = false;
+    }
+    belongTo(...clusterIds);
     await world.pass(3_000);
     await world.connectAll();
-    for (let count = 0; count < 4; count += 1) await world.end(world.client.kv.put("k", "v"));
   };
-  await putToAll(0xan, 0xan);
-  await putToAll(0xbn, 0xbn);
-  assert.equal(world.warnings.length, 0);
-  await putToAll(0xan, 0xbn);
-  await putToAll(0xan, 0xbn);
-  assert.equal(world.warnings.length, 1);
-  assert.match(world.warnings.join(), /different clusters, .*s1:1 to b/);
+  const put = () => world.end(world.client.kv.put("k", "v"));
+  for (const id of [0xan, 0xbn]) {
+    await restartAs(id, id);
+    for (let count = 0; count < 4; count += 1) await put();
+  }
+  await restartAs(0xan, 0xbn);
+  await put();
+  const message = /different clusters .*s0:1 to a, .*s1:1 to b/;
+  await assert.rejects(put(), { message, isUnprocessed: false });
+  await assert.rejects(put(), { message, isUnprocessed: true });
+  assert.equal(world.asked.filter((name) => name === "Put").length, 2);
+  await world.end(world.client.kv.put("k", "v", { endpoint: "s1:1" }));
+  // As behind two proxies, whose connections outlast a restore.
+  belongTo(0xbn, 0xbn);
+  await assert.rejects(put(), { message });
+  await world.settle();
+  await put();
   world.client.close();
 });

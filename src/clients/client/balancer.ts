@@ -5,6 +5,7 @@
  */
 import { Code } from "#errors";
 import type { Clock } from "#io";
+import { ClusterCheck } from "./cluster-check.ts";
 import { ClientError, closing } from "./error.ts";
 import { EXTRA_ENDPOINTS_MAX, SUSPECT_MS, WAITING_CALLS_MAX } from "./limits.ts";
 import { Link, type LinkEvents, type LinkOptions } from "./link.ts";
@@ -22,6 +23,7 @@ export interface Waiter {
 }
 
 export class Balancer implements LinkEvents {
+  readonly clusters = new ClusterCheck(() => this.#links);
   readonly #proximity: Proximity;
   readonly #options: LinkOptions;
   readonly #prefersNearest: boolean;
@@ -40,7 +42,6 @@ export class Balancer implements LinkEvents {
   /** The round-robin position among the nearest links. `#nextIndex` is the position among all. */
   #nearTurn: number;
   #isStarted = false;
-  #hasWarnedOfClusters = false;
   isClosed = false;
 
   constructor(
@@ -162,24 +163,6 @@ export class Balancer implements LinkEvents {
   suspect(link: Link): void {
     link.suspectUntilMs = this.#clock.monotonicMs() + SUSPECT_MS;
     this.#proximity.suspect(link);
-  }
-
-  /**
-   * Records the cluster ID that an endpoint reported, and warns once if another connected endpoint
-   * reports a different ID. Both stay in use, because the client cannot tell which is right: the
-   * new cluster after a recovery, but the old cluster after a test restore.
-   */
-  noteCluster(link: Link, clusterId: bigint): void {
-    if (link.clusterId === clusterId || link.client === undefined) return;
-    link.clusterId = clusterId;
-    const other = this.#links.find((one) => (one.clusterId ?? clusterId) !== clusterId);
-    if (other === undefined || this.#hasWarnedOfClusters) return;
-    this.#hasWarnedOfClusters = true;
-    const both = [other, link].map((one) => `${one.endpoint} to ${one.clusterId?.toString(16)}`);
-    this.#options.warn?.(
-      `the client's endpoints belong to different clusters, ${both.join(" and ")}, ` +
-        "and calls go to both; list only those of one cluster",
-    );
   }
 
   /** Whether a link other than `link` is connected or connecting, and has not failed recently. */

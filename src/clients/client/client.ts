@@ -1,12 +1,15 @@
 import { bytesFromLatin1, latin1FromText, type Key, Prng } from "#base";
+import { Code } from "#errors";
 import { ClientGroup } from "#grpc";
 import type { Clock, Entropy, Timers } from "#io";
+import { borrowBytes, readBytes, reader, readFunction, readText, refuseMore } from "./arguments.ts";
 import { Balancer } from "./balancer.ts";
+import type { ClientOptions } from "./client-options.ts";
 import { Cluster } from "./cluster.ts";
 import { Core } from "./core.ts";
 import { Election } from "./election.ts";
 import { EndpointReader } from "./endpoints.ts";
-import { closing } from "./error.ts";
+import { ClientError, closing, deadlineExceeded } from "./error.ts";
 import { Guard, type GuardOptions } from "./guard/guard.ts";
 import { Kv } from "./kv.ts";
 import { Lease } from "./lease.ts";
@@ -20,95 +23,32 @@ import {
   TIMEOUT_MS_DEFAULT,
 } from "./limits.ts";
 import type { LinkOptions, Opened } from "./link.ts";
-import { Lock, type LockOptions } from "./lock.ts";
+import { Lock, type LockOptions, readLockOptions } from "./lock.ts";
 import { Maintenance, MemberClient } from "./maintenance.ts";
 import type { StreamMethod, UnaryMethod } from "./method.ts";
 import { METHODS } from "./methods.ts";
-import { CLIENT, KEEPALIVE, TLS, WATCH } from "./option-rules.ts";
+import { readCallOptions, readWriteOptions } from "./option-rules.ts";
 import type { RecipeClient } from "./recipe-client.ts";
-import { type Hold, withLock, type WithLockOptions } from "./patterns/hold.ts";
-import { LiveMap, type LiveMapOptions } from "./patterns/live-map.ts";
+import { type Hold, readWithLockOptions, withLock, type WithLockOptions } from "./patterns/hold.ts";
+import { LiveMap, type LiveMapOptions, readLiveMapOptions } from "./patterns/live-map.ts";
+import {
+  readRegisterOptions,
+  type RegisterOptions,
+  Registration,
+} from "./patterns/registration.ts";
 import { Releases } from "./releases.ts";
-import { Session, type SessionOptions } from "./session.ts";
+import { readSession, Session, type SessionOptions } from "./session.ts";
+import { Store } from "./store.ts";
 import { Sweepers } from "./sweeper.ts";
-import type { Bytes, CallOptions, Duplex } from "./types.ts";
-import { type FollowOptions, Subscription, type Watch, type WatchOptions } from "./watch.ts";
+import type { Bytes, CallOptions, Duplex, WriteOptions } from "./types.ts";
+import {
+  type FollowOptions,
+  readWatchOptions,
+  Subscription,
+  type Watch,
+  type WatchOptions,
+} from "./watch.ts";
 import { type WatchGroup, ClientWatchHub } from "./watch-hub.ts";
-
-/** Options of {@link connect}. Only `endpoints` is required. */
-export interface ClientOptions {
-  /**
-   * "http://host:port", "https://host:port", "unix:///path", "unixs:///path", or "host:port", which
-   * is https when `tls` is given. At least one, in an array or separated by commas.
-   */
-  readonly endpoints: string | readonly string[];
-  /** Trusted CAs and the client certificate. Also makes "host:port" mean https. */
-  readonly tls?: TlsOptions | undefined;
-  /** Logs in as this user before the first call, and again whenever the token is rejected. */
-  readonly user?: { readonly name: string; readonly password: string } | undefined;
-  /** An existing auth token, instead of `user`. It is not renewed. */
-  readonly token?: string | undefined;
-  /**
-   * A prefix that is added to the keys of KV calls, watches, live maps, locks, elections and
-   * guards, and removed from the keys in responses. Default: none.
-   */
-  readonly namespace?: string | undefined;
-  /** Default timeout of unary calls, in milliseconds; Infinity = none. Default 10 000. */
-  readonly timeoutMs?: number | undefined;
-  /** Connection timeout in milliseconds, including TLS and HTTP/2 setup. Default 5 000. */
-  readonly connectTimeoutMs?: number | undefined;
-  /** Detects dead connections by pinging a server that is silent while a call is open. */
-  readonly keepalive?: {
-    /**
-     * How long the server may be silent before a ping. Default 6 000. Servers disconnect a client
-     * that pings more often than every 5 s.
-     */
-    readonly timeMs?: number | undefined;
-    /** How long to wait for a reply before dropping the connection. Default 3 000. */
-    readonly timeoutMs?: number | undefined;
-    /** Also pings while no call is open. Default false. */
-    readonly permitWithoutStream?: boolean | undefined;
-  };
-  /** Makes members that have no leader reject calls at once. Default false. */
-  readonly requireLeader?: boolean | undefined;
-  /**
-   * Uses the nearest healthy endpoints if the others are much farther away. If false, calls go
-   * round-robin to all endpoints, and latency is not measured. Default true.
-   */
-  readonly preferNearest?: boolean | undefined;
-  /** Maximum request size in bytes. Default 2 MiB. */
-  readonly sendBytesMax?: number | undefined;
-  /** Maximum response size in bytes. Default 2 GiB. */
-  readonly receiveBytesMax?: number | undefined;
-  /** The `user-agent` header of requests. Default "holdfast-client". */
-  readonly userAgent?: string | undefined;
-  /** @internal For the CLI: time spent waiting for a rate quota is excluded from the timeout. */
-  readonly waitsForQuota?: boolean | undefined;
-  /**
-   * @internal Reports errors as etcdctl does. The cause of a timeout appears only in `detail`, and
-   * a malformed endpoint fails to connect instead of being rejected at once.
-   */
-  readonly likeEtcdctl?: boolean | undefined;
-}
-
-/** How the client verifies servers, and the certificate that it presents to them. */
-export interface TlsOptions {
-  /** CA certificates in PEM. Default: the CAs that Node.js trusts. */
-  readonly ca?: string | Buffer | undefined;
-  /** Client certificate in PEM, used with `key` for mutual TLS. */
-  readonly cert?: string | Buffer | undefined;
-  /** The private key of `cert`, in PEM. */
-  readonly key?: string | Buffer | undefined;
-  /** Accepts any server certificate, which allows man-in-the-middle attacks. */
-  readonly insecureSkipVerify?: boolean | undefined;
-  /** The name to verify the server certificate against. Default: the endpoint's host. */
-  readonly serverName?: string | undefined;
-  /**
-   * Called before each new connection, for certificates that change. Its result replaces `ca`,
-   * `cert` and `key`. Return the same object while they are unchanged, so they are parsed once.
-   */
-  readonly credentials?: (() => Promise<Pick<TlsOptions, "ca" | "cert" | "key">>) | undefined;
-}
 
 /** The clocks, timers, randomness and sockets that a client uses. `connect` supplies them. */
 export interface ClientSeams {
@@ -124,9 +64,12 @@ export interface ClientSeams {
   readonly entropy: Entropy;
   /** Opens a connection to an endpoint, including its TLS handshake. */
   readonly open: (endpoint: string, timeoutMs: number, signal: AbortSignal) => Promise<Opened>;
-  /** Reports a configuration mistake that does not make any call fail. */
-  readonly warn?: (text: string) => void;
 }
+
+const readMethod = reader<never>(
+  "a method, such as one of METHODS or STREAMS",
+  (given?: { path: unknown }) => typeof given?.path === "string",
+);
 
 /** A client of one cluster. Create it with `connect`; it connects on first use. */
 export class Client {
@@ -145,8 +88,9 @@ export class Client {
   readonly #bootClock: Clock;
   readonly #patterns: RecipeClient;
 
-  /** Creates a client with custom clocks and sockets. Most programs use {@link connect}. */
+  /** @internal Use {@link connect}, which checks the options. */
   constructor(options: ClientOptions, io: ClientSeams) {
+    if (io === undefined) throw new TypeError("create a client with connect(options)");
     const core = coreOf(options, io);
     this.#core = core;
     this.#bootClock = io.bootClock ?? io.clock;
@@ -156,12 +100,13 @@ export class Client {
       core,
       namespace: this.#namespace,
       entropy: io.entropy,
+      store: new Store(core, this.#namespace),
       lease: this.lease,
-      watch: (key: Bytes, watch: FollowOptions = {}) => this.#watch(key, watch),
+      watch: (key: Buffer, watch: FollowOptions = {}) => this.#watch(key, watch),
     };
     this.kv = new Kv(context);
-    const sweepers = new Sweepers(context, this.kv);
-    this.#patterns = { ...context, kv: this.kv, releases: new Releases(core), sweepers };
+    const sweepers = new Sweepers(context);
+    this.#patterns = { ...context, releases: new Releases(core), sweepers };
     this.cluster = new Cluster(core);
     this.maintenance = new Maintenance(core);
   }
@@ -176,21 +121,30 @@ export class Client {
     this.#core.balancer.setEndpoints(this.#core.options.endpoints.list(endpoints));
   }
 
-  /** Replaces the endpoints with the client URLs of all started voting members. */
-  async syncEndpoints(options: CallOptions = {}): Promise<void> {
-    const { members } = await this.cluster.memberList(options);
+  /**
+   * Replaces the endpoints with the client URLs of all started voting members. Rejects if the
+   * client can use none of them.
+   */
+  async syncEndpoints(options?: CallOptions): Promise<void> {
+    const call = readCallOptions(options, "client.syncEndpoints");
+    const { members } = await this.cluster.memberList(call);
     const urls = members.filter((member) => !member.isLearner).flatMap((m) => m.clientUrls);
-    const usable = urls.filter((url) => this.#core.options.endpoints.problemOf(url) === undefined);
-    if (usable.length > 0) this.setEndpoints(usable);
+    const { endpoints } = this.#core.options;
+    const usable = urls.filter((url) => endpoints.problemOf(url) === undefined);
+    if (usable.length > 0) return this.setEndpoints(usable);
+    const problems = urls.map((url) => endpoints.problemOf(url));
+    const text = ["no member advertises a URL that this client can use", ...problems].join("; ");
+    throw new ClientError(Code.FAILED_PRECONDITION, text);
   }
 
   /**
    * Returns the cluster's incarnation ID: sixteen hex digits that change when the cluster is wiped
    * or restored. Undefined for etcd, and just after a cluster is created.
    */
-  async incarnation(options: CallOptions = {}): Promise<string | undefined> {
+  async incarnation(options?: CallOptions): Promise<string | undefined> {
+    const call = readCallOptions(options, "client.incarnation");
     const request = { linearizable: true };
-    const response = await this.#core.unaryWithIncarnation(METHODS.memberList, request, options);
+    const response = await this.#core.unaryWithIncarnation(METHODS.memberList, request, call);
     return response.incarnation;
   }
 
@@ -201,7 +155,7 @@ export class Client {
   credentialHeaders(url: string): Record<string, string> {
     const { credentials, token } = this.#core.options;
     const isPlain = (target: string): boolean => target.startsWith("http:");
-    if (isPlain(url) && !this.endpoints.some(isPlain)) return {};
+    if (isPlain(readText(url, "the URL")) && !this.endpoints.some(isPlain)) return {};
     if (credentials === undefined) return token === undefined ? {} : { authorization: token };
     const pair = Buffer.from(`${credentials.name}:${credentials.password}`);
     return { authorization: `Basic ${pair.toString("base64")}` };
@@ -209,24 +163,46 @@ export class Client {
 
   /** Returns an API for calls to one member. It need not be one of the client's endpoints. */
   at(endpoint: string): MemberClient {
-    return new MemberClient(this.#core, endpoint);
+    refuseMore("client.at", arguments, 1);
+    return new MemberClient(this.#core, readText(endpoint, "the endpoint"));
   }
 
   /** Watches keys for changes from now, or from `startRevision`. The watch starts at once. */
-  watch(key: Bytes, options: WatchOptions = {}): Watch {
-    return this.#watch(key, options);
+  watch(key: Bytes, options?: WatchOptions): Watch {
+    const read = readWatchOptions(options, "client.watch");
+    const watch = this.#watch(borrowBytes(key, "the key"), read);
+    if (read.timeoutMs !== undefined) {
+      const expire = (): void => watch.abort(deadlineExceeded("the watch to be created"));
+      const timer = this.#core.timers.after(read.timeoutMs, expire);
+      void Promise.allSettled([watch.created]).then(() => timer.cancel());
+    }
+    return watch;
   }
 
   /**
    * Lists the keys under `prefix`, and resolves with a map that follows their changes until it is
    * closed. It lists again by itself after a compaction, a restore or an error.
    */
-  liveMap(prefix: Bytes, options: LiveMapOptions = {}): Promise<LiveMap> {
-    return LiveMap.open(this.#patterns, prefix, options);
+  async liveMap(prefix: Bytes, options?: LiveMapOptions): Promise<LiveMap> {
+    const read = readLiveMapOptions(options, "client.liveMap");
+    return await LiveMap.open(this.#patterns, readBytes(prefix, "the prefix"), read);
   }
 
-  #watch(key: Bytes, options: FollowOptions, namespace = this.#namespace): Subscription {
-    WATCH.check(options);
+  /**
+   * Writes a key that exists while this process lives, and resolves once it is written. The client
+   * writes it again after an outage, a lost lease, a deletion or a restore. A later registration of
+   * the same key takes it over, and this one then waits until that one ends.
+   */
+  async register(key: Bytes, value: Bytes, options?: RegisterOptions): Promise<Registration> {
+    return await Registration.open(
+      this.#patterns,
+      readBytes(key, "the key"),
+      readBytes(value, "the value"),
+      readRegisterOptions(options, "client.register"),
+    );
+  }
+
+  #watch(key: Buffer, options: FollowOptions, namespace = this.#namespace): Subscription {
     const hub = this.#hubOf({
       requireLeader: options.requireLeader ?? true,
       endpoint: options.endpoint,
@@ -258,7 +234,7 @@ export class Client {
   }
 
   /** Grants a lease and keeps it alive. */
-  session(options: SessionOptions = {}): Promise<Session> {
+  session(options?: SessionOptions): Promise<Session> {
     return Session.open(this.lease, options);
   }
 
@@ -271,28 +247,40 @@ export class Client {
    * session deletes it. A waiter whose key or lease is deleted rejects with "mutex: session is
    * expired".
    */
-  lock(name: Bytes, session: Session, options: LockOptions = {}): Promise<Lock> {
-    return Lock.acquire(this.#patterns, session, name, options);
+  async lock(name: Bytes, session: Session, options?: LockOptions): Promise<Lock> {
+    return await Lock.acquire(
+      this.#patterns,
+      readSession(session, "the session"),
+      readBytes(name, "the name"),
+      readLockOptions(options, "client.lock"),
+    );
   }
 
   /**
    * Waits for the lock `name`, runs `work`, releases the lock, and returns the result of `work`.
    * The lock is not reentrant.
    *
-   * Rejects if `work` throws, or if the cluster is unreachable for the client's `timeoutMs`.
-   * Rejects with {@link LockLostError} if the lock was lost before `work` returned.
+   * Rejects if `work` throws, or if the wait exceeds `timeoutMs`. Without that option, it rejects
+   * if the cluster is unreachable for the client's `timeoutMs`. Rejects with {@link LockLostError}
+   * if the lock was lost before `work` returned.
    */
-  withLock<T>(
+  async withLock<T>(
     name: Bytes,
     work: (hold: Hold) => T | Promise<T>,
-    options: WithLockOptions = {},
+    options?: WithLockOptions,
   ): Promise<T> {
-    return withLock(this.#patterns, name, work, options);
+    return await withLock<T>(
+      this.#patterns,
+      readBytes(name, "the name"),
+      readFunction(work, "the work"),
+      readWithLockOptions(options, "client.withLock"),
+    );
   }
 
   /** Returns a handle for the election `name`, without sending a request. */
   election(name: Bytes): Election {
-    return new Election(this.#patterns, name);
+    refuseMore("client.election", arguments, 1);
+    return new Election(this.#patterns, readBytes(name, "the name"));
   }
 
   /**
@@ -309,27 +297,33 @@ export class Client {
       get endpoints() {
         return core.balancer.endpoints;
       },
-      kv: new Kv({ ...this.#patterns, namespace: "" }),
+      kv: new Kv({ ...this.#patterns, namespace: "", store: new Store(core, "") }),
       lease: this.lease,
-      watch: (key: string, watch: WatchOptions) => this.#watch(key, watch, ""),
+      watch: (key: string, watch: WatchOptions) => this.#watch(Buffer.from(key), watch, ""),
     };
     const runtime = { client, clock: this.#bootClock, timers: core.timers };
     return Guard.open(runtime, options, this.#guards, bytesFromLatin1(this.#namespace).toString());
   }
 
-  /** Makes any unary call, such as one of METHODS. Rejects with ClientError. */
-  unary<Q, R>(method: UnaryMethod<Q, R>, request: Q, options: CallOptions = {}): Promise<R> {
-    return this.#core.unary(method, request, options);
+  /**
+   * Makes any unary call, such as one of METHODS. The request is sent as it is, without the
+   * namespace. `isRepeatable` is only for a method that writes. Rejects with ClientError.
+   */
+  async unary<Q, R>(method: UnaryMethod<Q, R>, request: Q, options?: WriteOptions): Promise<R> {
+    readMethod(method, "the method");
+    const read = method.repeat === "write" ? readWriteOptions : readCallOptions;
+    return await this.#core.unary(method, request, read(options, method.path));
   }
 
   /** Opens any stream, such as one of STREAMS. Resolves once an endpoint is connected. */
-  stream<Q, R>(method: StreamMethod<Q, R>, options: CallOptions = {}): Promise<Duplex<Q, R>> {
-    return this.#core.stream(method, options);
+  async stream<Q, R>(method: StreamMethod<Q, R>, options?: CallOptions): Promise<Duplex<Q, R>> {
+    readMethod(method, "the method");
+    return await this.#core.stream(method, readCallOptions(options, method.path));
   }
 
   /**
    * Ends all calls, watches and lease renewals, and closes all connections. Leases are not revoked,
-   * so locks remain until their TTL runs out.
+   * so locks and registrations remain until their TTL runs out.
    */
   close(): void {
     this.#core.close();
@@ -347,9 +341,6 @@ export class Client {
 function coreOf(options: ClientOptions, io: ClientSeams): Core {
   const { clock, timers } = io;
   const { keepalive, user } = options;
-  CLIENT.check(options);
-  KEEPALIVE.check(keepalive ?? {});
-  TLS.check(options.tls ?? {});
   let prng: Prng | undefined;
   /**
    * Returns a random integer below `count`. The generator is seeded lazily, so that a short command
@@ -379,7 +370,6 @@ function coreOf(options: ClientOptions, io: ClientSeams): Core {
       permitWithoutStream: keepalive?.permitWithoutStream ?? false,
     },
     userAgent: options.userAgent ?? "holdfast-client",
-    warn: likeEtcdctl ? undefined : io.warn,
   };
   const urls = endpoints.list(options.endpoints);
   return new Core({

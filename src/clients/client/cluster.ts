@@ -1,13 +1,24 @@
+import { listOf, optionsReader, readFlag, readId, readText } from "./arguments.ts";
 import type { Core } from "./core.ts";
 import { METHODS } from "./methods.ts";
-import { MEMBER_ADD, MEMBER_LIST } from "./option-rules.ts";
-import type { CallOptions, MemberAddResponse, MemberListResponse } from "./types.ts";
+import { CALL, readWriteOptions, WRITE } from "./option-rules.ts";
+import type { CallOptions, MemberAddResponse, MemberListResponse, WriteOptions } from "./types.ts";
 
 /** Options of {@link Cluster.memberList}. */
 export interface MemberListOptions extends CallOptions {
   /** If false, the member responds from its local state, which may be stale. Default true. */
   readonly linearizable?: boolean | undefined;
 }
+
+/** Options of {@link Cluster.memberAdd}. */
+export interface MemberAddOptions extends WriteOptions {
+  /** Adds the member as a learner. Default false. */
+  readonly isLearner?: boolean | undefined;
+}
+
+const readList = optionsReader<MemberListOptions>({ linearizable: readFlag, ...CALL });
+const readAdd = optionsReader<MemberAddOptions>({ isLearner: readFlag, ...WRITE });
+const readUrls = listOf(readText);
 
 /** The cluster membership API. */
 export class Cluster {
@@ -19,39 +30,41 @@ export class Cluster {
   }
 
   /** Lists the members, including learners. */
-  memberList(options: MemberListOptions = {}): Promise<MemberListResponse> {
-    const linearizable = options.linearizable ?? true;
-    return this.#core.unary(METHODS.memberList, { linearizable }, options, MEMBER_LIST);
+  async memberList(options?: MemberListOptions): Promise<MemberListResponse> {
+    const { linearizable = true, ...call } = readList(options, "cluster.memberList");
+    return await this.#core.unary(METHODS.memberList, { linearizable }, call);
   }
 
   /** Adds a member, which you then start. With `isLearner`, it does not vote until promoted. */
-  memberAdd(
+  async memberAdd(
     peerUrls: readonly string[],
-    options: CallOptions & {
-      /** Adds the member as a learner. Default false. */
-      readonly isLearner?: boolean | undefined;
-    } = {},
+    options?: MemberAddOptions,
   ): Promise<MemberAddResponse> {
-    const isLearner = options.isLearner ?? false;
-    return this.#core.unary(METHODS.memberAdd, { peerUrls, isLearner }, options, MEMBER_ADD);
+    const { isLearner = false, ...call } = readAdd(options, "cluster.memberAdd");
+    const request = { peerUrls: readUrls(peerUrls, "the peer URLs"), isLearner };
+    return await this.#core.unary(METHODS.memberAdd, request, call);
   }
 
   /** Removes a member from the cluster permanently. */
-  memberRemove(id: bigint, options: CallOptions = {}): Promise<MemberListResponse> {
-    return this.#core.unary(METHODS.memberRemove, { id }, options);
+  async memberRemove(id: bigint, options?: WriteOptions): Promise<MemberListResponse> {
+    const call = readWriteOptions(options, "cluster.memberRemove");
+    return await this.#core.unary(METHODS.memberRemove, { id: readId(id, "the member") }, call);
   }
 
   /** Replaces a member's peer URLs. */
-  memberUpdate(
+  async memberUpdate(
     id: bigint,
     peerUrls: readonly string[],
-    options: CallOptions = {},
+    options?: WriteOptions,
   ): Promise<MemberListResponse> {
-    return this.#core.unary(METHODS.memberUpdate, { id, peerUrls }, options);
+    const call = readWriteOptions(options, "cluster.memberUpdate");
+    const request = { id: readId(id, "the member"), peerUrls: readUrls(peerUrls, "the peer URLs") };
+    return await this.#core.unary(METHODS.memberUpdate, request, call);
   }
 
   /** Makes a learner that has caught up a voting member. */
-  memberPromote(id: bigint, options: CallOptions = {}): Promise<MemberListResponse> {
-    return this.#core.unary(METHODS.memberPromote, { id }, options);
+  async memberPromote(id: bigint, options?: WriteOptions): Promise<MemberListResponse> {
+    const call = readWriteOptions(options, "cluster.memberPromote");
+    return await this.#core.unary(METHODS.memberPromote, { id: readId(id, "the member") }, call);
   }
 }

@@ -8,24 +8,24 @@
  * mod revision. sweeper.ts deletes a key that is created late.
  */
 import { errors } from "#errors";
-import { untilAborted } from "./abort.ts";
+import { offAbort, onAbort, unlessCancelled, untilAborted } from "./abort.ts";
 import type { Backoff } from "./backoff.ts";
 import { type Claim, type ClaimEvent, FREE, nextClaim } from "./claim.ts";
 import { cancelled, ClientError, isRefusal } from "./error.ts";
 import { isTransient } from "./error-table.ts";
-import { valueOf } from "./kv-messages.ts";
 import { watchAfter } from "./patterns/context.ts";
 import type { RecipeClient } from "./recipe-client.ts";
 import { claimsOf, type Session } from "./session.ts";
 import { compare, op, type TxnParts } from "./txn.ts";
-import type { Bytes, KeyValue, ResponseHeader, TxnResponse } from "./types.ts";
+import type {
+  Compare,
+  CommitOptions,
+  KeyValue,
+  ResponseHeader,
+  TxnResponse,
+  WaitOptions,
+} from "./types.ts";
 import type { UnaryOptions } from "./unary-call.ts";
-
-/** Options of the calls that wait for a lock or an election. */
-export interface WaitOptions {
-  /** Ends the wait with "context canceled", and removes the caller from the queue. */
-  readonly signal?: AbortSignal | undefined;
-}
 
 export function refusal(
   id: "Locked" | "SessionExpired" | "ElectionNotLeader" | "ElectionNoLeader",
@@ -40,8 +40,8 @@ export const OLDEST = {
   limit: 1,
 } as const;
 
-export function queuePrefix(name: Bytes): Buffer {
-  return Buffer.concat([valueOf(name), Buffer.from("/")]);
+export function queuePrefix(name: Buffer): Buffer {
+  return Buffer.concat([name, Buffer.from("/")]);
 }
 
 /** One call's place in the queue of a lock or an election. */
@@ -51,6 +51,7 @@ export class Contender {
   /** The key's create revision, which is the fencing token. */
   revision = 0;
   #modRevision = 0;
+  #fence: Compare | undefined = undefined;
   readonly #released = new AbortController();
   readonly #prefix: Buffer;
   readonly #client: RecipeClient;
@@ -64,7 +65,7 @@ export class Contender {
   constructor(
     client: RecipeClient,
     session: Session,
-    name: Bytes,
+    name: Buffer,
     checkAhead?: (pair: KeyValue) => void,
   ) {
     this.#checkAhead = checkAhead;
@@ -75,15 +76,21 @@ export class Contender {
     this.#id = this.key.toString("latin1");
   }
 
+  /** A condition that is true while the granted key exists. */
+  get fence(): Compare {
+    this.#fence ??= compare.createRevision(this.key, "=", this.revision);
+    return this.#fence;
+  }
+
   /**
    * Joins the queue, and resolves once this contender is first in it. On failure it leaves the
    * queue. If `value` is undefined and the key already exists, the key keeps its value.
    */
   async acquire(
-    value: Bytes | undefined,
-    options: WaitOptions & { readonly tryOnly?: boolean | undefined },
+    value: Buffer | undefined,
+    options: { readonly signal: AbortSignal; readonly tryOnly?: boolean | undefined },
   ): Promise<void> {
-    const signal = withSession(this.session, options);
+    const signal = withSession(this.session, options.signal);
     const release = this.#pendingRelease();
     if (release !== undefined) {
       await untilAborted(release, signal).catch(() => {
@@ -110,22 +117,28 @@ export class Contender {
    * the lease is lost, someone else deletes the key or the cluster is restored.
    */
   watchForLoss(): AbortSignal {
-    const deleted = new AbortController();
-    const ended = AbortSignal.any([this.session.over, this.#released.signal]);
+    const { session } = this;
+    // Not AbortSignal.any, whose result stays in memory for as long as it has a listener.
+    const lost = new AbortController();
+    const lose = (): void => lost.abort(session.lost.reason);
+    if (session.lost.aborted) lose();
+    onAbort(session.lost, lose);
+    onAbort(this.#released.signal, () => offAbort(session.lost, lose));
+    const ended = withSession(session, this.#released.signal);
     this.follow(ended).catch((error: unknown) => {
-      if (!ended.aborted) deleted.abort(error);
+      if (!ended.aborted) lost.abort(error);
     });
-    return AbortSignal.any([this.session.lost, deleted.signal]);
+    return lost.signal;
   }
 
   /** Rejects when the granted key is deleted, the cluster is restored, or `signal` is aborted. */
   async follow(signal = this.session.over): Promise<never> {
-    const { core, kv } = this.#client;
+    const { core, store } = this.#client;
     const { key, revision } = this;
     const backoff = core.backoff();
     for (; ; await backoff.take(signal)) {
       try {
-        const read = await kv.get(key, { signal, withIncarnation: true });
+        const read = await store.get(key, { signal, withIncarnation: true });
         if (read.kvs[0]?.createRevision !== revision) break;
         const watch = watchAfter(this.#client, key, read, { filters: ["noPut"], signal });
         await watch.next().finally(() => watch.cancel());
@@ -140,16 +153,18 @@ export class Contender {
 
   /**
    * Deletes the key, unless it has been deleted and created again since it was granted. If the call
-   * fails in an outage, that is done later. `onReleased` is called once the key is gone.
+   * fails in an outage or is aborted, that is done later. `onReleased` is called once it is gone.
    */
-  release(onReleased?: () => void): Promise<ResponseHeader> {
+  release({ signal, timeoutMs }: WaitOptions, onReleased?: () => void): Promise<ResponseHeader> {
     this.#released.abort();
     const attempt = async (options: UnaryOptions): Promise<ResponseHeader> => {
       const header = await this.#remove(options);
       onReleased?.();
       return header;
     };
-    return this.#client.releases.run(this.#holdAt(this.revision), attempt, {}, this.session.over);
+    const hold = this.#holdAt(this.revision);
+    const released = this.#client.releases.run(hold, attempt, { timeoutMs }, this.session.over);
+    return unlessCancelled(released, signal);
   }
 
   async #remove(options: UnaryOptions): Promise<ResponseHeader> {
@@ -193,7 +208,7 @@ export class Contender {
    * Creates the contender's key, or rewrites it if it exists, and returns whether it heads the
    * queue. A write is not aborted in flight, since its outcome would be unknown.
    */
-  async #join(value: Bytes | undefined, signal: AbortSignal): Promise<boolean> {
+  async #join(value: Buffer | undefined, signal: AbortSignal): Promise<boolean> {
     let found: KeyValue | undefined;
     for (;;) {
       if (signal.aborted) throw cancelled();
@@ -218,7 +233,7 @@ export class Contender {
    * Writes the contender's key, provided that it is still as last read. `found` is the pair that
    * was read, or undefined if the key is expected to be missing.
    */
-  async #write(found: KeyValue | undefined, value: Bytes | undefined): Promise<TxnResponse> {
+  async #write(found: KeyValue | undefined, value: Buffer | undefined): Promise<TxnResponse> {
     const replaces = found?.modRevision ?? 0;
     const ignoreValue = found !== undefined && value === undefined;
     const put = op.put(this.key, value ?? "", { lease: this.session.lease, ignoreValue });
@@ -248,7 +263,10 @@ export class Contender {
     const success = [op.get(this.#prefix, older), op.get(this.key)];
     let wasShared = this.#modRevision !== this.revision;
     for (;;) {
-      const response = await this.#commit({ compare: [], success, failure: [] }, { signal });
+      const response = await this.#commit(
+        { compare: [], success, failure: [] },
+        { signal, withIncarnation: true },
+      );
       const [previous, own] = [pairAt(response, 0), pairAt(response, 1)];
       if (own?.createRevision !== this.revision) {
         if (wasShared) return false;
@@ -257,9 +275,12 @@ export class Contender {
       if (previous === undefined) return true;
       this.#checkAhead?.(previous);
       wasShared ||= own.version > 1;
-      const startRevision = response.header.revision + 1;
+      const from = {
+        startRevision: response.header.revision + 1,
+        incarnation: response.incarnation,
+      };
       const watches = [previous.key, this.key].map((key) =>
-        this.#client.watch(key, { startRevision, signal, overlap: "resumed" }),
+        this.#client.watch(key, { ...from, signal, overlap: "resumed" }),
       );
       const deletions = watches.map(async (watch) => {
         for await (const { events } of watch) {
@@ -289,7 +310,7 @@ export class Contender {
     let { modRevision, createRevision } = claim;
     try {
       if (modRevision === "unknown") {
-        const { kvs } = await this.#client.kv.get(this.key, options);
+        const { kvs } = await this.#client.store.get(this.key, options);
         // Keep the key if a later call on this session has claimed it, since that call may have
         // written the pair that was just read.
         if (claimsOf(this.session).has(this.#id)) return;
@@ -313,8 +334,8 @@ export class Contender {
     }
   }
 
-  #commit(txn: TxnParts, options: UnaryOptions = {}): Promise<TxnResponse> {
-    return this.#client.kv.commit(txn, { ...options, isRepeatable: true });
+  #commit(txn: TxnParts, options: CommitOptions & UnaryOptions): Promise<TxnResponse> {
+    return this.#client.store.commit(txn, { ...options, isRepeatable: true });
   }
 }
 
@@ -331,6 +352,6 @@ export function failureOf(session: Session, error: unknown): unknown {
 }
 
 /** Returns a signal that aborts when the caller's signal does or the session ends. */
-export function withSession({ over }: Session, { signal }: WaitOptions): AbortSignal {
-  return signal === undefined ? over : AbortSignal.any([signal, over]);
+export function withSession({ over }: Session, signal: AbortSignal): AbortSignal {
+  return AbortSignal.any([signal, over]);
 }

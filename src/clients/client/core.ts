@@ -6,14 +6,11 @@ import type { Clock, Timers } from "#io";
 import { Backoff } from "./backoff.ts";
 import type { Balancer, Waiter } from "./balancer.ts";
 import type { CallContext, CoreOptions } from "./call-context.ts";
-import { ClientError, closing, isRefusal } from "./error.ts";
+import { ClientError, closing, isRefusal, rejectWithCaller } from "./error.ts";
 import { type Meaning, meaningOf, needsToken } from "./error-table.ts";
-import { checkTimeout } from "./kv-messages.ts";
 import { LOGINS_MAX, QUOTA_WAIT_MS_MAX } from "./limits.ts";
 import type { StreamMethod, UnaryMethod } from "./method.ts";
 import { METHODS } from "./methods.ts";
-import type { OptionCheck } from "./option-check.ts";
-import { CALL } from "./option-rules.ts";
 import { type DuplexCall, StreamOpener, type StreamOptions } from "./duplex.ts";
 import type { CallOptions } from "./types.ts";
 import { UnaryCall, type UnaryOptions } from "./unary-call.ts";
@@ -43,18 +40,9 @@ export class Core implements CallContext {
     this.#setToken(options.token);
   }
 
-  /** `valid` checks the options, for a method that has options of its own. */
-  unary<Q, R>(
-    method: UnaryMethod<Q, R>,
-    request: Q,
-    options: UnaryOptions = {},
-    valid: OptionCheck = CALL,
-  ): Promise<R> {
-    return new Promise((resolve, reject) => {
-      valid.check(options);
-      checkTimeout(options.timeoutMs ?? this.options.timeoutMs);
-      const bytes = method.encode(request);
-      new UnaryCall(this, method, bytes, options, resolve, reject).start();
+  unary<Q, R>(method: UnaryMethod<Q, R>, request: Q, options: UnaryOptions = {}): Promise<R> {
+    return new Promise((resolve) => {
+      new UnaryCall(this, method, method.encode(request), options, resolve).start();
     });
   }
 
@@ -63,21 +51,19 @@ export class Core implements CallContext {
     method: UnaryMethod<Q, R>,
     request: Q,
     options: CallOptions,
-    valid?: OptionCheck,
   ): Promise<R & { readonly incarnation: string | undefined }> {
     let incarnation: string | undefined;
     const onIncarnation = (value: string): void => {
       incarnation = value;
     };
-    const response = await this.unary(method, request, { ...options, onIncarnation }, valid);
+    const response = await this.unary(method, request, { ...options, onIncarnation });
     return { ...response, incarnation };
   }
 
   /** Opens a stream once an endpoint is connected. */
   stream<Q, R>(method: StreamMethod<Q, R>, options: StreamOptions = {}): Promise<DuplexCall<Q, R>> {
-    return new Promise((resolve, reject) => {
-      CALL.check(options);
-      checkTimeout(options.timeoutMs);
+    return new Promise((resolve) => {
+      const reject = (error: unknown): void => resolve(rejectWithCaller(error));
       new StreamOpener(this, method, options, resolve, reject).start();
     });
   }
@@ -95,7 +81,6 @@ export class Core implements CallContext {
     const failFast = options.failFast ?? options.timeoutMs === undefined;
     const backoff = this.backoff();
     const timeoutMs = options.timeoutMs ?? this.options.timeoutMs;
-    checkTimeout(timeoutMs);
     const waitMs = this.options.waitsForQuota ? QUOTA_WAIT_MS_MAX : timeoutMs;
     const quotaEndMs = this.clock.monotonicMs() + Math.min(waitMs, QUOTA_WAIT_MS_MAX);
     for (let logins = 0, moves = 1; ;) {
@@ -108,7 +93,7 @@ export class Core implements CallContext {
       } catch (error) {
         const { remedy } = this.meaningOf(error);
         if (remedy === "wait" && this.clock.monotonicMs() < quotaEndMs) {
-          await backoff.take();
+          await backoff.take(options.signal);
           continue;
         }
         // This member cannot serve the call, so try another. Make at most as many attempts as there

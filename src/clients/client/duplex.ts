@@ -80,13 +80,13 @@ export class StreamOpener<Q, R> implements Waiter {
   }
 
   failed(error: ClientError): void {
+    if (this.#isDone) return;
     this.#settle();
     this.#reject(error);
   }
 
   handleEvent(): void {
-    this.#settle();
-    this.#reject(cancelled());
+    this.failed(cancelled());
   }
 
   #expire(): void {
@@ -190,6 +190,7 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
 
   cancel(): void {
     this.#isCancelled = true;
+    this.#queue = [];
     this.#call.cancel();
   }
 
@@ -237,7 +238,7 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
   }
 
   #notifyEnd(reader: Reader<R>): void {
-    const error = this.#end?.error;
+    const error = this.#end?.error ?? (this.#isCancelled ? cancelled() : undefined);
     if (error === undefined) reader.resolve({ value: undefined, done: true });
     else reader.reject(error);
   }
@@ -245,6 +246,7 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
   next(): Promise<IteratorResult<R, undefined>> {
     return new Promise((resolve, reject) => {
       const reader: Reader<R> = { resolve, reject };
+      if (this.#queue.length > 0 && this.#signal?.aborted === true) return reject(cancelled());
       const message = this.#queue.shift();
       if (message === undefined) {
         if (this.#end === undefined) this.#readers.push(reader);
@@ -266,7 +268,6 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
 
   return(): Promise<IteratorResult<R, undefined>> {
     this.cancel();
-    this.#queue = [];
     return Promise.resolve({ value: undefined, done: true });
   }
 

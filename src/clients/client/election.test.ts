@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { keyValue, stubClient } from "../../../test/support/fixtures/stub-client.ts";
+import { keyValue } from "../../../test/support/fixtures/stub-client.ts";
 import { Election } from "./election.ts";
 import type { Bytes, GetOptions } from "./types.ts";
 import type { WatchBatch, WatchOptions } from "./watch.ts";
@@ -42,8 +42,8 @@ function store(now: () => number) {
   }
   const state = { created: Promise.resolve(header()), nextRevision: 0, incarnation: undefined };
   return {
-    core: { backoff: () => ({ reset() {} }) },
-    kv: stubClient({ kv: { get } }).kv,
+    core: { backoff: () => ({ reset() {} }), onClose: () => () => {} },
+    store: { get },
     watch: (key: Bytes, options = {}) =>
       Object.assign(batches(key, options), state, { cancel() {} }),
   };
@@ -54,7 +54,7 @@ test("Election.observe: reports every leader, even to a slow reader", async () =
   let revision = 7;
   const seen: string[] = [];
   const client = store(() => revision);
-  for await (const { value } of new Election(client, "e").observe()) {
+  for await (const { value } of new Election(client, Buffer.from("e")).observe()) {
     seen.push(value.toString());
     revision = 10;
     if (seen.at(-1) === "c") break;

@@ -1,12 +1,22 @@
-import { Contender, OLDEST, queuePrefix, refusal, type WaitOptions } from "./contender.ts";
+import { readBytes, readFunction } from "./arguments.ts";
+import { Contender, OLDEST, queuePrefix, refusal } from "./contender.ts";
+import { cancelled, rejectWithCaller } from "./error.ts";
 import { isTransient } from "./error-table.ts";
 import { isRevisionGone } from "./cluster-reset.ts";
-import { WAIT } from "./option-rules.ts";
+import { readCallOptions, readWaitOptions } from "./option-rules.ts";
 import type { RecipeClient } from "./recipe-client.ts";
-import { type Hold, lead, type LeadOptions } from "./patterns/hold.ts";
-import type { Session } from "./session.ts";
-import { compare, op } from "./txn.ts";
-import type { Bytes, CallOptions, KeyValue, ResponseHeader } from "./types.ts";
+import { abortAfter, FINISHED, scopeOf, within } from "./patterns/context.ts";
+import { type Hold, lead, type LeadOptions, readLeadOptions } from "./patterns/hold.ts";
+import { readSession, type Session } from "./session.ts";
+import { op } from "./txn.ts";
+import type {
+  Compare,
+  Bytes,
+  CallOptions,
+  KeyValue,
+  ResponseHeader,
+  WaitOptions,
+} from "./types.ts";
 import type { WatchOptions } from "./watch.ts";
 
 /** A won election. It lasts until `resign` or until the session ends. */
@@ -32,6 +42,11 @@ export class Leadership {
     return this.#contender.revision;
   }
 
+  /** A condition that is true only during this leadership, for the `fence` option of a write. */
+  get fence(): Compare {
+    return this.#contender.fence;
+  }
+
   /** The session that won the election. */
   get session(): Session {
     return this.#contender.session;
@@ -43,32 +58,32 @@ export class Leadership {
   }
 
   /** Updates the leader's value. Rejects with "election: not leader" if leadership is lost. */
-  async proclaim(value: Bytes, options: CallOptions = {}): Promise<ResponseHeader> {
-    const { header, succeeded } = await this.#client.kv
-      .txn()
-      .if(compare.createRevision(this.key, "=", this.revision))
-      .andThen(op.put(this.key, value, { lease: this.session.lease }))
-      .commit({ isRepeatable: true, ...options });
+  async proclaim(value: Bytes, options?: CallOptions): Promise<ResponseHeader> {
+    const success = [op.put(this.key, value, { lease: this.session.lease })];
+    const { header, succeeded } = await this.#client.store.commit(
+      { compare: [this.fence], success, failure: [] },
+      { ...readCallOptions(options, "leadership.proclaim"), isRepeatable: true },
+    );
     if (!succeeded) throw refusal("ElectionNotLeader");
     return header;
   }
 
   /**
    * Steps down. Does nothing if the leadership has already ended. If this rejects because of an
-   * outage, the client steps down once the cluster is back.
+   * outage or its signal, the client steps down once it can.
    */
-  resign(): Promise<ResponseHeader> {
-    return this.#contender.release();
+  async resign(options?: WaitOptions): Promise<ResponseHeader> {
+    return await this.#contender.release(readWaitOptions(options, "leadership.resign"));
   }
 }
 
 /** A leader election: candidates queue under a name, and the oldest one leads. */
 export class Election {
   readonly #client: RecipeClient;
-  readonly #name: Bytes;
+  readonly #name: Buffer;
 
   /** @internal Use `Client.election`. */
-  constructor(client: RecipeClient, name: Bytes) {
+  constructor(client: RecipeClient, name: Buffer) {
     this.#client = client;
     this.#name = name;
   }
@@ -79,39 +94,75 @@ export class Election {
    * still leading, `options.signal` is aborted or the client is closed. Rejects if `work` throws
    * while leading, or the cluster refuses the campaign.
    */
-  lead(value: Bytes, work: (hold: Hold) => unknown, options: LeadOptions = {}): Promise<void> {
-    return lead(this.#client, this.#name, value, work, options);
+  async lead(value: Bytes, work: (hold: Hold) => unknown, options?: LeadOptions): Promise<void> {
+    await lead(
+      this.#client,
+      this.#name,
+      readBytes(value, "the value"),
+      readFunction(work, "the work"),
+      readLeadOptions(options, "election.lead"),
+    );
   }
 
   /** Enters the election with `value`, and resolves once elected. A session is one candidate. */
-  async campaign(session: Session, value: Bytes, options: WaitOptions = {}): Promise<Leadership> {
-    WAIT.check(options);
-    const contender = new Contender(this.#client, session, this.#name);
-    await contender.acquire(value, { signal: options.signal });
-    return new Leadership(this.#client, contender);
+  async campaign(session: Session, value: Bytes, options?: WaitOptions): Promise<Leadership> {
+    const client = this.#client;
+    const contender = new Contender(client, readSession(session, "the session"), this.#name);
+    const bytes = readBytes(value, "the value");
+    const win = async (signal: AbortSignal): Promise<Leadership> => {
+      await contender.acquire(bytes, { signal });
+      return new Leadership(client, contender);
+    };
+    const wait = readWaitOptions(options, "election.campaign");
+    const awaited = `the election "${String(this.#name)}"`;
+    return await within(client.core, wait, awaited, win, (late) => late.resign());
   }
 
   /** Returns the leader's key and value, or rejects with "election: no leader". */
-  async leader(options: CallOptions = {}): Promise<{ header: ResponseHeader; kv: KeyValue }> {
-    const { header, kv } = await this.#first(options);
+  async leader(options?: CallOptions): Promise<{ header: ResponseHeader; kv: KeyValue }> {
+    const { header, kv } = await this.#first(readCallOptions(options, "election.leader"));
     if (kv === undefined) throw refusal("ElectionNoLeader");
     return { header, kv };
   }
 
   async #first(options: CallOptions & { readonly revision?: number }) {
     const prefix = queuePrefix(this.#name);
-    const { header, kvs } = await this.#client.kv.get(prefix, { ...OLDEST, ...options });
-    return { header, kv: kvs[0] };
+    const read = await this.#client.store.get(prefix, {
+      ...OLDEST,
+      ...options,
+      withIncarnation: true,
+    });
+    return { ...read, kv: read.kvs[0] };
   }
 
   /**
    * Yields the current leader, then every later leader and proclaimed value, until the caller
    * leaves the loop. Changes lost to a compaction or a restore are skipped; the current value may
-   * then repeat.
+   * then repeat. `timeoutMs` limits the wait for the first leader.
    */
-  async *observe(options: WaitOptions = {}): AsyncGenerator<KeyValue, void, void> {
-    WAIT.check(options);
-    const { signal } = options;
+  observe(options?: WaitOptions): AsyncGenerator<KeyValue, void, void> {
+    return this.#observe(readWaitOptions(options, "election.observe"));
+  }
+
+  async *#observe({ signal, timeoutMs }: WaitOptions): AsyncGenerator<KeyValue, void, void> {
+    const { core } = this.#client;
+    const scope = scopeOf(core, signal);
+    const timer = abortAfter(core, scope, timeoutMs, `a leader of "${String(this.#name)}"`);
+    try {
+      for await (const leader of this.#leaders(scope.signal)) {
+        timer?.cancel();
+        if (signal?.aborted === true || scope.signal.aborted) throw cancelled();
+        yield leader;
+      }
+    } catch (error) {
+      await rejectWithCaller(scope.signal.aborted ? scope.signal.reason : error);
+    } finally {
+      timer?.cancel();
+      scope.abort(FINISHED);
+    }
+  }
+
+  async *#leaders(signal: AbortSignal): AsyncGenerator<KeyValue, void, void> {
     /** The revision of the last leader change, at which the next leader is read. 0 = latest. */
     let revision = 0;
     const { core } = this.#client;
@@ -126,7 +177,8 @@ export class Election {
           continue;
         }
         backoff.reset();
-        const from = { startRevision: (revision || first.header.revision) + 1, signal };
+        const { header, incarnation } = first;
+        const from = { startRevision: (revision || header.revision) + 1, incarnation, signal };
         if (first.kv === undefined) revision = await this.#waitForCandidate(from);
         else revision = yield* this.#follow(first.kv, from);
       } catch (error) {

@@ -1,7 +1,7 @@
 /** Converts endpoints, as users write them, to URLs, and rejects malformed ones. */
 import { Code } from "#errors";
 import { ClientError } from "./error.ts";
-import { shown } from "./kv-messages.ts";
+import { shown } from "./arguments.ts";
 
 const SCHEME = /^(https?|unixs?):\/\//;
 const SOCKET = /^unixs?:\/\/./;
@@ -12,7 +12,7 @@ export class EndpointReader {
   readonly #scheme: string;
   readonly #isLenient: boolean;
 
-  /** If `isLenient`, a malformed endpoint is accepted, and then fails to connect. */
+  /** If `isLenient`, any endpoint is accepted, as by etcdctl. A malformed one fails to connect. */
   constructor(isTls: boolean, isLenient: boolean) {
     this.#scheme = isTls ? "https" : "http";
     this.#isLenient = isLenient;
@@ -42,8 +42,11 @@ export class EndpointReader {
 
   problemOf(endpoint: string): string | undefined {
     const url = this.urlOf(endpoint);
-    if (this.#isLenient || SOCKET.test(url)) return undefined;
-    if (Number(HOST_AND_PORT.exec(url)?.[1]) <= 65_535) return undefined;
+    if (this.#isLenient) return undefined;
+    if (SOCKET.test(url) || Number(HOST_AND_PORT.exec(url)?.[1]) <= 65_535) {
+      if (this.#scheme === "http" || /^\w+s:/.test(url)) return undefined;
+      return `the endpoint "${url}" is not encrypted, but tls is given: use https:// or unixs://`;
+    }
     // Hide any password in the URL, because the error may be logged.
     const named = endpoint.trim().replace(/[^/]*@/, "***@");
     return `the endpoint "${named}" is malformed: write it as ${FORMS}`;

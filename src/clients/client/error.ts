@@ -87,12 +87,26 @@ export function isRefusal(error: unknown, id: ErrorId): boolean {
   return error instanceof ClientError && error.id === id;
 }
 
+/**
+ * Rejects with `error`, after replacing the stack of a socket or timer callback with that of the
+ * functions that await the result. V8 finds those by following the promises, so a call that
+ * succeeds pays nothing.
+ */
+export async function rejectWithCaller(error: unknown): Promise<never> {
+  // A promise that is resolved with this one takes a microtask to subscribe to it.
+  await Promise.resolve();
+  await Promise.resolve();
+  if (error instanceof ClientError) Error.captureStackTrace(error);
+  throw error;
+}
+
 export function cancelled(): ClientError {
   return new ClientError(Code.CANCELLED, "context canceled");
 }
 
-export function deadlineExceeded(): ClientError {
-  return new ClientError(Code.DEADLINE_EXCEEDED, TIMED_OUT);
+export function deadlineExceeded(awaited?: string): ClientError {
+  const text = awaited === undefined ? TIMED_OUT : `${TIMED_OUT}: waited too long for ${awaited}`;
+  return new ClientError(Code.DEADLINE_EXCEEDED, text);
 }
 
 export function closing(): ClientError {

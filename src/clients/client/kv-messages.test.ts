@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { keyOf, putRequestOf, spanOf, valueOf } from "./kv-messages.ts";
+import { putRequestOf, spanOf as wireSpanOf } from "./kv-messages.ts";
+import type { Bytes, KeySpan } from "./types.ts";
+
+const spanOf = (key: Bytes, span: KeySpan, namespace: string) =>
+  wireSpanOf(Buffer.from(key), span, namespace);
 
 test("spanOf: encodes one key, a range, a prefix, an open range and all keys", () => {
   assert.deepEqual(spanOf("k", {}, ""), { key: "k", rangeEnd: "" });
@@ -9,7 +13,6 @@ test("spanOf: encodes one key, a range, a prefix, an open range and all keys", (
   assert.deepEqual(spanOf("k", { fromKey: true }, ""), { key: "k", rangeEnd: "\0" });
   assert.deepEqual(spanOf("", { prefix: true }, ""), { key: "\0", rangeEnd: "\0" });
   assert.deepEqual(spanOf("", { fromKey: true }, ""), { key: "\0", rangeEnd: "\0" });
-  assert.throws(() => spanOf("k", { prefix: true, fromKey: true }, ""), /exclude each other/);
 });
 
 test("spanOf: no range extends outside the namespace", () => {
@@ -22,18 +25,6 @@ test("spanOf: no range extends outside the namespace", () => {
   assert.deepEqual(spanOf(last, { prefix: true }, "n/"), { key: "n/\xff", rangeEnd: "n0" });
 });
 
-test("keyOf and valueOf: anything but a string or bytes → an error that says what was given", () => {
-  for (const convert of [keyOf, valueOf]) {
-    assert.throws(() => convert(5 as never), /must be a string or bytes, not the number 5$/);
-    assert.throws(() => convert(undefined as never), /not undefined$/);
-    assert.throws(() => convert({} as never), /not a value of type object$/);
-  }
-});
-
-test("keyOf and valueOf: encode strings as UTF-8 and leave bytes unchanged", () => {
-  assert.equal(keyOf("é"), "\xc3\xa9");
-  assert.equal(keyOf(Buffer.from([0xe9])), "\xe9");
-  const bytes = new Uint8Array([1, 2, 3, 4]).subarray(1, 3);
-  assert.deepEqual(valueOf(bytes), Buffer.from([2, 3]));
-  assert.equal(putRequestOf("", "v", {}, "n/").key, "");
+test("putRequestOf: an empty key → gets no namespace, so that the server refuses it", () => {
+  assert.equal(putRequestOf(Buffer.alloc(0), Buffer.from("v"), {}, "n/").key, "");
 });

@@ -1,5 +1,5 @@
 /** Converts KV arguments to wire messages, and wire responses to the public types. */
-import { endOfPrefix, type Key, latin1FromBytes, latin1FromText } from "#base";
+import { endOfPrefix, type Key } from "#base";
 import {
   decodeDeleteRangeResponse,
   decodeHeaderOf,
@@ -20,7 +20,6 @@ import {
   type TxnResponse as WireTxnResponse,
 } from "#wire";
 import type {
-  Bytes,
   DeleteRequest,
   DeleteResponse,
   GetRequest,
@@ -34,50 +33,15 @@ import type {
   TxnResult,
 } from "./types.ts";
 
-/** Converts a key to its internal form, a Latin-1 string with one character per byte. */
-export function keyOf(bytes: Bytes): Key {
-  return typeof bytes === "string" ? latin1FromText(bytes) : latin1FromBytes(checked(bytes));
-}
-
-/** Converts a value to a Buffer. A string is encoded as UTF-8; bytes are not copied. */
-export function valueOf(bytes: Bytes): Buffer {
-  if (typeof bytes === "string") return Buffer.from(bytes, "utf8");
-  return Buffer.from(checked(bytes).buffer, bytes.byteOffset, bytes.byteLength);
-}
-
-function checked(bytes: Uint8Array): Uint8Array {
-  if (ArrayBuffer.isView(bytes)) return bytes;
-  throw new TypeError(`a key, name or value must be a string or bytes, not ${shown(bytes)}`);
-}
-
-export function checkTimeout(timeoutMs: number | undefined): void {
-  if (typeof (timeoutMs ?? 0) === "number" && !Number.isNaN(timeoutMs)) return;
-  throw new TypeError(`timeoutMs must be a number of milliseconds, not ${shown(timeoutMs)}`);
-}
-
-/**
- * Describes an invalid argument for an error message. Includes its type, since "5" and 5 would
- * otherwise look the same.
- */
-export function shown(given: unknown): string {
-  if (typeof given === "string") return `the string "${given}"`;
-  if (typeof given === "number" || typeof given === "bigint") return `the ${typeof given} ${given}`;
-  return given === undefined || given === null ? String(given) : `a value of type ${typeof given}`;
-}
-
 /** `key` and `rangeEnd` as sent, with the namespace prefix. */
 export interface WireSpan {
   readonly key: Key;
   readonly rangeEnd: Key;
 }
 
-export function spanOf(key: Bytes, span: KeySpan, namespace: Key): WireSpan {
-  const chosen = [span.rangeEnd !== undefined, span.prefix === true, span.fromKey === true];
-  if (chosen.filter(Boolean).length > 1) {
-    throw new TypeError("rangeEnd, prefix and fromKey exclude each other: give one of them");
-  }
-  let start = keyOf(key);
-  let end: Key = span.rangeEnd === undefined ? "" : keyOf(span.rangeEnd);
+export function spanOf(key: Buffer, span: KeySpan, namespace: Key): WireSpan {
+  let start = key.toString("latin1");
+  let end: Key = span.rangeEnd === undefined ? "" : Buffer.from(span.rangeEnd).toString("latin1");
   if (span.prefix === true) end = start === "" ? "\0" : endOfPrefix(start);
   else if (span.fromKey === true) end = "\0";
   // In a range, an empty start key means the smallest possible key.
@@ -97,7 +61,7 @@ const TARGETS = {
   value: SortTarget.VALUE,
 };
 
-export function rangeRequestOf(key: Bytes, get: GetRequest, namespace: Key): RangeRequest {
+export function rangeRequestOf(key: Buffer, get: GetRequest, namespace: Key): RangeRequest {
   const span = spanOf(key, get, namespace);
   return {
     key: span.key,
@@ -117,16 +81,16 @@ export function rangeRequestOf(key: Bytes, get: GetRequest, namespace: Key): Ran
 }
 
 export function putRequestOf(
-  key: Bytes,
-  value: Bytes,
+  key: Buffer,
+  value: Buffer,
   put: PutRequest,
   namespace: Key,
 ): WirePutRequest {
-  const inner = keyOf(key);
+  const inner = key.toString("latin1");
   return {
     // Leave an empty key unprefixed, so that the server rejects it.
     key: inner === "" ? "" : namespace + inner,
-    value: valueOf(value),
+    value,
     lease: put.lease ?? 0n,
     prevKv: put.prevKv ?? false,
     ignoreValue: put.ignoreValue ?? false,
@@ -135,7 +99,7 @@ export function putRequestOf(
 }
 
 export function deleteRequestOf(
-  key: Bytes,
+  key: Buffer,
   request: DeleteRequest,
   namespace: Key,
 ): DeleteRangeRequest {

@@ -1,30 +1,36 @@
-import { type Key } from "#base";
-import type { Core } from "./core.ts";
 import {
-  decodeDelete,
-  decodePut,
-  decodeRange,
-  decodeTxn,
-  deleteRequestOf,
-  putRequestOf,
-  rangeRequestOf,
-  valueOf,
-} from "./kv-messages.ts";
-import { METHODS, STREAMS } from "./methods.ts";
-import { COMMIT, COMPACT, DELETE, GET, PUT } from "./option-rules.ts";
+  borrowBytes,
+  listOf,
+  optionsReader,
+  readBytes,
+  readCount,
+  reader,
+  readFlag,
+  readFunction,
+  readId,
+  readPositive,
+  refuseMore,
+  refuseTogether,
+} from "./arguments.ts";
+import { METHODS } from "./methods.ts";
+import { CALL, checkSpan, DELETE, GET, PUT, WRITE } from "./option-rules.ts";
 import type { PatternContext } from "./patterns/context.ts";
 import { putExpiring } from "./patterns/expiring-put.ts";
 import { Counters } from "./patterns/increment.ts";
+import { write } from "./patterns/outcome.ts";
+import { type Page, pagesOf, type PagesOptions, readPagesOptions } from "./patterns/pages.ts";
 import { type UpdateFunction, Updater } from "./patterns/update.ts";
-import { TxnBuilder, type TxnParts, txnRequestOf } from "./txn.ts";
+import type { Store } from "./store.ts";
+import { readFence, readParts, TxnBuilder, type TxnParts } from "./txn.ts";
 import type {
   Bytes,
+  CommitOptions,
   CompactOptions,
   DeleteOptions,
   DeleteResponse,
+  FencedOptions,
   GetOptions,
   HeaderResponse,
-  IncarnationOptions,
   NewValue,
   PutOptions,
   PutResponse,
@@ -38,41 +44,52 @@ type Awaitable<T> = T | Promise<T>;
 /** An array with a `V` for each of the keys `K`. */
 type Each<K extends readonly Bytes[], V> = { -readonly [I in keyof K]: V };
 
+const FENCED = { ...WRITE, fence: readFence };
+const readGet = optionsReader<GetOptions>(
+  { ...GET, withIncarnation: readFlag, ...CALL },
+  checkSpan,
+);
+const readPut = optionsReader<PutOptions>(
+  { ...PUT, ttlSeconds: readPositive, ...FENCED },
+  (put) => {
+    if (put.ttlSeconds !== undefined) refuseTogether(put, "ttlSeconds", "lease", "ignoreLease");
+  },
+);
+const readDelete = optionsReader<DeleteOptions>({ ...DELETE, ...FENCED }, checkSpan);
+const readUpdate = optionsReader<UpdateOptions>({ lease: readId, ...FENCED });
+const readCommit = optionsReader<CommitOptions>({ withIncarnation: readFlag, ...FENCED });
+const readCompact = optionsReader<CompactOptions>({ physical: readFlag, ...WRITE });
+const readKeys = listOf(readBytes);
+const readAmount = reader<number>("a safe integer", Number.isSafeInteger);
+
 /** The key-value API. A namespace is added to keys in requests and removed in responses. */
 export class Kv {
-  readonly #core: Core;
-  readonly #namespace: Key;
-  readonly #methods;
+  readonly #store: Store;
   readonly #context: PatternContext;
   readonly #updater: Updater;
   readonly #counters: Counters;
 
   /** @internal Use `Client.kv`. */
   constructor(context: PatternContext) {
-    const { core, namespace } = context;
     this.#context = context;
-    this.#updater = new Updater(context, this);
-    this.#counters = new Counters(core, this.#updater);
-    this.#core = core;
-    this.#namespace = namespace;
-    const strip = namespace.length;
-    this.#methods = {
-      range: { ...METHODS.range, decode: (bytes: Buffer) => decodeRange(bytes, strip) },
-      put: { ...METHODS.put, decode: (bytes: Buffer) => decodePut(bytes, strip) },
-      deleteRange: {
-        ...METHODS.deleteRange,
-        decode: (bytes: Buffer) => decodeDelete(bytes, strip),
-      },
-      txn: { ...METHODS.txn, decode: (bytes: Buffer) => decodeTxn(bytes, strip) },
-    };
+    this.#store = context.store;
+    this.#updater = new Updater(context);
+    this.#counters = new Counters(context.core, this.#updater);
   }
 
   /** Reads a key or a range of keys. The read is linearizable unless `serializable` is set. */
-  get(key: Bytes, options: GetOptions = {}): Promise<RangeResponse> {
-    const request = rangeRequestOf(key, options, this.#namespace);
-    const { range } = this.#methods;
-    if (options.withIncarnation !== true) return this.#core.unary(range, request, options, GET);
-    return this.#core.unaryWithIncarnation(range, request, options, GET);
+  async get(key: Bytes, options?: GetOptions): Promise<RangeResponse> {
+    return await this.#store.get(borrowBytes(key, "the key"), readGet(options, "kv.get"));
+  }
+
+  /**
+   * Reads all keys that start with `prefix`, a page at a time and all at one revision. There is
+   * always a first page. The loop throws {@link CompactedError} or {@link ClusterResetError} if
+   * that revision is gone before the last page is read.
+   */
+  pages(prefix: Bytes, options?: PagesOptions): AsyncGenerator<Page, void, void> {
+    const read = readPagesOptions(options, "kv.pages");
+    return pagesOf(this.#store, readBytes(prefix, "the prefix"), read);
   }
 
   /**
@@ -80,35 +97,31 @@ export class Kv {
    * before 3.7 return UNIMPLEMENTED. Revision filters and sorting other than by key are rejected.
    * Without `timeoutMs` there is no timeout, and the call fails fast if no server can be reached.
    */
-  async getStream(key: Bytes, options: GetOptions = {}): Promise<RangeResponse> {
-    GET.check(options);
-    const request = rangeRequestOf(key, options, this.#namespace);
-    const stream = await this.#core.ask(STREAMS.rangeStream, request, options);
-    try {
-      const chunks: Buffer[] = [];
-      for await (const chunk of stream) chunks.push(chunk);
-      return this.#methods.range.decode(Buffer.concat(chunks));
-    } finally {
-      stream.cancel();
-    }
+  async getStream(key: Bytes, options?: GetOptions): Promise<RangeResponse> {
+    const read = readGet(options, "kv.getStream");
+    return await this.#store.getStream(borrowBytes(key, "the key"), read);
   }
 
   /** Creates a key, or replaces its value. */
-  put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<PutResponse> {
-    if (options.ttlSeconds !== undefined) {
-      // Copy the key and value: they are sent only after a lease is granted, and the caller may
-      // have reused its buffers by then.
-      const [name, bytes] = [Buffer.from(valueOf(key)), Buffer.from(valueOf(value))];
-      return putExpiring(this.#context, name, options, (leased) => this.put(name, bytes, leased));
+  async put(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResponse> {
+    const put = readPut(options, "kv.put");
+    if (put.ttlSeconds !== undefined) {
+      return await putExpiring(
+        this.#context,
+        readBytes(key, "the key"),
+        readBytes(value, "the value"),
+        put,
+      );
     }
-    const request = putRequestOf(key, value, options, this.#namespace);
-    return this.#core.unary(this.#methods.put, request, options, PUT);
+    const name = borrowBytes(key, "the key");
+    const bytes = borrowBytes(value, "the value");
+    return await fenced(put, (call) => this.#store.put(name, bytes, call));
   }
 
   /** Deletes a key or a range of keys. A missing key is not an error. */
-  delete(key: Bytes, options: DeleteOptions = {}): Promise<DeleteResponse> {
-    const request = deleteRequestOf(key, options, this.#namespace);
-    return this.#core.unary(this.#methods.deleteRange, request, options, DELETE);
+  async delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResponse> {
+    const name = borrowBytes(key, "the key");
+    return await fenced(readDelete(options, "kv.delete"), (call) => this.#store.delete(name, call));
   }
 
   /**
@@ -133,15 +146,16 @@ export class Kv {
   async update(
     keys: Bytes | readonly Bytes[],
     change: (values: never) => unknown,
-    options: UpdateOptions = {},
+    options?: UpdateOptions,
   ): Promise<UpdateResponse<unknown>> {
+    readFunction(change, "the update function");
     const isOne = !Array.isArray(keys);
     const each: UpdateFunction = async (values) =>
       isOne ? [await change(values[0] as never)] : await change(values as never);
     const { values, revision } = await this.#updater.update(
-      isOne ? [keys as Bytes] : keys,
+      isOne ? [readBytes(keys, "the key")] : readKeys(keys, "the keys"),
       each,
-      options,
+      readUpdate(options, "kv.update"),
     );
     return { value: isOne ? values[0] : values, revision };
   }
@@ -154,31 +168,45 @@ export class Kv {
    * Fails like {@link Kv.update}. Also rejects with TypeError if the key does not hold an integer,
    * and with RangeError if the sum is not a safe integer.
    */
-  async increment(key: Bytes, amount = 1, options: UpdateOptions = {}): Promise<number> {
-    return await this.#counters.add(key, amount, options);
+  async increment(key: Bytes, amount = 1, options?: UpdateOptions): Promise<number> {
+    return await this.#counters.add(
+      borrowBytes(key, "the key").toString("latin1"),
+      readAmount(amount, "the amount"),
+      readUpdate(options, "kv.increment"),
+    );
   }
 
   /** Discards the history before `revision`. */
-  compact(revision: number, options: CompactOptions = {}): Promise<HeaderResponse> {
-    const request = { revision, physical: options.physical ?? false };
-    return this.#core.unary(METHODS.compact, request, options, COMPACT);
+  async compact(revision: number, options?: CompactOptions): Promise<HeaderResponse> {
+    const { physical = false, ...call } = readCompact(options, "kv.compact");
+    const request = { revision: readCount(revision, "the revision"), physical };
+    return await this.#context.core.unary(METHODS.compact, request, call);
   }
 
   /** Returns a transaction builder, initialized from `parts` if given. */
   txn(parts?: TxnParts): TxnBuilder {
+    refuseMore("kv.txn", arguments, 1);
     const builder = new TxnBuilder((whole, options) => this.commit(whole, options));
     if (parts === undefined) return builder;
+    const { compare, success, failure } = readParts(parts, "kv.txn");
     return builder
-      .if(...parts.compare)
-      .andThen(...parts.success)
-      .orElse(...parts.failure);
+      .if(...compare)
+      .andThen(...success)
+      .orElse(...failure);
   }
 
   /** Runs a transaction that is given as data. {@link Kv.txn} builds one step by step. */
-  commit(parts: TxnParts, options: IncarnationOptions = {}): Promise<TxnResponse> {
-    const request = txnRequestOf(parts, this.#namespace);
-    const { txn } = this.#methods;
-    if (options.withIncarnation !== true) return this.#core.unary(txn, request, options, COMMIT);
-    return this.#core.unaryWithIncarnation(txn, request, options, COMMIT);
+  async commit(parts: TxnParts, options?: CommitOptions): Promise<TxnResponse> {
+    const txn = readParts(parts, "a transaction");
+    return await fenced(readCommit(options, "commit"), (call) => this.#store.commit(txn, call));
   }
+}
+
+/** Sends a write. If a fence refuses its repetition, the first attempt may still have passed. */
+function fenced<O extends FencedOptions, R>(
+  options: O,
+  send: (options: O) => Promise<R>,
+): Promise<R> {
+  if (options.fence === undefined) return send(options);
+  return write(options, send).then(({ response }) => response);
 }

@@ -1,12 +1,12 @@
 import { bytesFromLatin1, type Key } from "#base";
 import { errors } from "#errors";
 import type { Clock } from "#io";
+import { optionsReader, readFlag, readFunction, readId, readPositive } from "./arguments.ts";
 import type { Core } from "./core.ts";
 import { ClientError } from "./error.ts";
 import { KeepAliveHub, type KeepAliveOptions, type LeaseKeeper, RENEW_ONCE } from "./keep-alive.ts";
-import { shown } from "./kv-messages.ts";
 import { METHODS } from "./methods.ts";
-import { GRANT, KEEP_ALIVE, TIME_TO_LIVE } from "./option-rules.ts";
+import { CALL, readCallOptions, readWriteOptions, WRITE } from "./option-rules.ts";
 import { Releases } from "./releases.ts";
 import type {
   CallOptions,
@@ -15,11 +15,12 @@ import type {
   LeaseKeepAliveResponse,
   LeaseLeasesResponse,
   LeaseTimeToLiveResponse,
+  WriteOptions,
 } from "./types.ts";
 import type { UnaryOptions } from "./unary-call.ts";
 
 /** Options of {@link Lease.grant}. */
-export interface GrantOptions extends CallOptions {
+export interface GrantOptions extends WriteOptions {
   /** The lease ID. If 0n or omitted, the server chooses one. */
   readonly id?: bigint | undefined;
 }
@@ -29,6 +30,13 @@ export interface TimeToLiveOptions extends CallOptions {
   /** Asks for the attached keys too. */
   readonly keys?: boolean | undefined;
 }
+
+const readGrant = optionsReader<GrantOptions>({ id: readId, ...WRITE });
+const readTimeToLive = optionsReader<TimeToLiveOptions>({ keys: readFlag, ...CALL });
+const readKeepAlive = optionsReader<KeepAliveOptions>({
+  ttlSeconds: readPositive,
+  onRenewed: readFunction,
+});
 
 /** The lease API. A lease expires unless it is renewed, and its keys are then deleted. */
 export class Lease {
@@ -50,30 +58,23 @@ export class Lease {
   }
 
   /** Creates a lease, without renewing it. The server raises a TTL that is below its minimum. */
-  grant(ttlSeconds: number, options: GrantOptions = {}): Promise<LeaseGrantResponse> {
-    // The server would treat a missing TTL as 0, and grant its minimum.
-    if (Number.isNaN(Number(ttlSeconds ?? Number.NaN))) {
-      return Promise.reject(
-        new TypeError(`a lease needs a TTL in seconds, not ${shown(ttlSeconds)}`),
-      );
-    }
+  async grant(ttlSeconds: number, options?: GrantOptions): Promise<LeaseGrantResponse> {
+    return await this.#grant(ttlSeconds, readGrant(options, "lease.grant"));
+  }
+
+  #grant(ttlSeconds: number, options: GrantOptions & UnaryOptions): Promise<LeaseGrantResponse> {
+    const request = { ttlSeconds: readPositive(ttlSeconds, "ttlSeconds"), id: options.id ?? 0n };
     this.#releases.cancel(String(options.id));
-    return this.#core.unary(
-      METHODS.leaseGrant,
-      { ttlSeconds, id: options.id ?? 0n },
-      options,
-      GRANT,
-    );
+    return this.#core.unary(METHODS.leaseGrant, request, options);
   }
 
   /** Grants a lease and renews it from then on, as `keepAlive` does. */
-  async grantKept(ttlSeconds: number, options: GrantOptions = {}): Promise<LeaseKeeper> {
+  async grantKept(ttlSeconds: number, options?: GrantOptions): Promise<LeaseKeeper> {
     let fromMs: number | undefined;
-    const timed: GrantOptions & UnaryOptions = {
-      ...options,
+    const granted = await this.#grant(ttlSeconds, {
+      ...readGrant(options, "lease.grantKept"),
       onSent: () => (fromMs = this.#clock.monotonicMs()),
-    };
-    const granted = await this.grant(ttlSeconds, timed);
+    });
     return this.#hub.keep(granted.id, { ttlSeconds: granted.ttlSeconds }, fromMs);
   }
 
@@ -81,44 +82,46 @@ export class Lease {
    * Revokes the lease and deletes its keys. If this rejects because of an outage, the client
    * revokes the lease once the cluster is back.
    */
-  revoke(id: bigint, options: CallOptions = {}): Promise<HeaderResponse> {
-    const attempt = (call: CallOptions) => this.#core.unary(METHODS.leaseRevoke, { id }, call);
-    return this.#releases.run(String(id), attempt, options);
+  async revoke(id: bigint, options?: WriteOptions): Promise<HeaderResponse> {
+    const request = { id: readId(id, "the lease") };
+    const attempt = (call: WriteOptions) => this.#core.unary(METHODS.leaseRevoke, request, call);
+    return await this.#releases.run(String(id), attempt, readWriteOptions(options, "lease.revoke"));
   }
 
   /** Returns the remaining TTL. With a namespace, only keys inside it are listed. */
-  async timeToLive(id: bigint, options: TimeToLiveOptions = {}): Promise<LeaseTimeToLiveResponse> {
-    const request = { id, keys: options.keys ?? false };
-    const response = await this.#core.unary(
-      METHODS.leaseTimeToLive,
-      request,
-      options,
-      TIME_TO_LIVE,
-    );
+  async timeToLive(id: bigint, options?: TimeToLiveOptions): Promise<LeaseTimeToLiveResponse> {
+    const call = readTimeToLive(options, "lease.timeToLive");
+    const request = { id: readId(id, "the lease"), keys: call.keys ?? false };
+    const response = await this.#core.unary(METHODS.leaseTimeToLive, request, call);
     const strip = this.#namespace.length;
     const keys = response.keys.filter((key) => key.subarray(0, strip).equals(this.#namespace));
     return { ...response, keys: keys.map((key) => key.subarray(strip)) };
   }
 
   /** Lists the IDs of the cluster's leases. */
-  leases(options: CallOptions = {}): Promise<LeaseLeasesResponse> {
-    return this.#core.unary(METHODS.leaseLeases, {}, options);
+  async leases(options?: CallOptions): Promise<LeaseLeasesResponse> {
+    return await this.#core.unary(
+      METHODS.leaseLeases,
+      {},
+      readCallOptions(options, "lease.leases"),
+    );
   }
 
   /**
    * Renews the lease every third of its TTL, until `stop` or until it is lost. If the server denies
    * the renewals, the lease is lost when its TTL ends; other leases are not affected.
    */
-  keepAlive(id: bigint, options: KeepAliveOptions = {}): LeaseKeeper {
-    KEEP_ALIVE.check(options);
-    this.#releases.cancel(String(id));
-    return this.#hub.keep(id, options);
+  keepAlive(id: bigint, options?: KeepAliveOptions): LeaseKeeper {
+    const read = readKeepAlive(options, "lease.keepAlive");
+    this.#releases.cancel(String(readId(id, "the lease")));
+    return this.#hub.keep(id, read);
   }
 
   /** Renews the lease once. Rejects with LeaseNotFound when the server does not know it. */
-  async keepAliveOnce(id: bigint, options: CallOptions = {}): Promise<LeaseKeepAliveResponse> {
-    this.#releases.cancel(String(id));
-    const response = await this.#core.unary(RENEW_ONCE, { id }, options);
+  async keepAliveOnce(id: bigint, options?: CallOptions): Promise<LeaseKeepAliveResponse> {
+    const call = readCallOptions(options, "lease.keepAliveOnce");
+    this.#releases.cancel(String(readId(id, "the lease")));
+    const response = await this.#core.unary(RENEW_ONCE, { id }, call);
     if (response.ttlSeconds > 0) return response;
     throw new ClientError(errors.LeaseNotFound.code, errors.LeaseNotFound.message);
   }

@@ -115,7 +115,7 @@ export const CONFLICT_MS_MIN = 2;
 export const CONFLICT_MS_MAX = 100;
 /** Increments merged into one transaction. If exceeded: the rest wait for the next transaction. */
 export const INCREMENTS_MERGED_MAX = 100_000;
-/** Default TTL of the lease behind `withLock` and `lead`. */
+/** Default TTL of the lease behind `withLock`, `lead` and `register`. */
 export const HOLD_TTL_SECONDS_DEFAULT = 15;
 /**
  * Leases are checked periodically (see LEASE_TICK_MS). A lock is treated as lost when its lease has
@@ -129,8 +129,19 @@ export const CLEANUP_MS_MAX = 2_000;
  * the lease is left to expire.
  */
 export const REVOKE_RETRY_MS_MAX = 300_000;
-/** Keys in one page of a live map's listing. */
-export const LIST_PAGE_KEYS = 1_000;
+/**
+ * How long a wait that was aborted or has timed out takes to leave its queue. If exceeded: the call
+ * rejects, and the client leaves the queue later.
+ */
+export const LEAVE_MS_MAX = 500;
+/** Keys in one page of `kv.pages`, and of a live map's listing. */
+export const PAGE_KEYS_DEFAULT = 1_000;
+/** How often the client checks whether a watch that resumed has caught up. */
+export const CATCH_UP_POLL_MS = 250;
+/** A watch on etcd has caught up once this many of those checks in a row found no new event. */
+export const CATCH_UP_QUIET_POLLS = 4;
+/** How long a new live map waits for its watch. If exceeded: the map is stale until it comes. */
+export const FIRST_WATCH_MS_MAX = 1_000;
 /**
  * Lock keys that are watched in case a timed-out request creates them late (sweeper.ts). If
  * exceeded: the oldest is no longer watched.

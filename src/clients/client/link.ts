@@ -40,7 +40,6 @@ export interface LinkOptions {
   readonly receiveBytesMax: number;
   readonly keepalive: Keepalive | undefined;
   readonly userAgent: string;
-  readonly warn?: ((text: string) => void) | undefined;
 }
 
 export interface LinkEvents {

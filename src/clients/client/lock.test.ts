@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { isRefusal } from "./error.ts";
 import { grantAnswer, txnAnswer, World } from "../../../test/support/fixtures/client.ts";
 import type { Lock } from "./lock.ts";
@@ -46,5 +48,26 @@ test("Lock: a wait ends at once when its session is closed", async () => {
   await world.untilTrue(() => world.server(0).watches.length === 1);
   await world.end(session.close());
   await assert.rejects(world.end(waiting), (error) => isRefusal(error, "SessionExpired"));
+  world.client.close();
+});
+
+test("Lock: after unlock, a listener on `lost` is freed while the session lives", async () => {
+  setFlagsFromString("--expose-gc");
+  const collect = runInNewContext("gc") as () => void;
+  const { world, session } = await open(10);
+  const listenAndUnlock = async (): Promise<WeakRef<object>> => {
+    const lock = await world.end(world.client.lock("lock", session));
+    const listener = (): void => undefined;
+    lock.lost.addEventListener("abort", listener);
+    await world.end(lock.unlock());
+    return new WeakRef(listener);
+  };
+  const listener = await listenAndUnlock();
+  for (let round = 0; round < 3; round += 1) {
+    await world.settle();
+    collect();
+  }
+  assert.equal(listener.deref(), undefined);
+  assert.equal(session.lost.aborted, false);
   world.client.close();
 });

@@ -1,8 +1,10 @@
-import { Contender, failureOf, refusal, type WaitOptions, withSession } from "./contender.ts";
-import { LOCK } from "./option-rules.ts";
+import { optionsReader, readFlag } from "./arguments.ts";
+import { Contender, failureOf, refusal, withSession } from "./contender.ts";
+import { readWaitOptions, WAIT } from "./option-rules.ts";
+import { within } from "./patterns/context.ts";
 import type { RecipeClient } from "./recipe-client.ts";
 import type { Session } from "./session.ts";
-import type { Bytes, ResponseHeader } from "./types.ts";
+import type { Compare, ResponseHeader, WaitOptions } from "./types.ts";
 
 /** Options of {@link Client.lock}. */
 export interface LockOptions extends WaitOptions {
@@ -10,9 +12,11 @@ export interface LockOptions extends WaitOptions {
   readonly tryOnly?: boolean | undefined;
 }
 
+export const readLockOptions = optionsReader<LockOptions>({ ...WAIT, tryOnly: readFlag });
+
 /**
  * A held lock. It depends on the session's lease: once `lost` is aborted, another client may hold
- * it. To fence a write, compare the `createRevision` of `key` with `revision` in its transaction.
+ * it. Pass its `fence` to the writes that must not happen after that.
  */
 export class Lock {
   readonly #contender: Contender;
@@ -27,26 +31,31 @@ export class Lock {
   }
 
   /** @internal Use `Client.lock`. */
-  static async acquire(
+  static acquire(
     client: RecipeClient,
     session: Session,
-    name: Bytes,
+    name: Buffer,
     options: LockOptions,
   ): Promise<Lock> {
-    LOCK.check(options);
+    const { tryOnly } = options;
     const contender = new Contender(client, session, name);
-    const signal = withSession(session, options);
-    if (options.tryOnly === true && session.isTaken(contender.key)) throw refusal("Locked");
-    const endTurn = await session.takeTurn(contender.key, signal).catch((error: unknown) => {
-      throw failureOf(session, error);
-    });
-    try {
-      await contender.acquire(undefined, options);
-    } catch (error) {
-      endTurn();
-      throw error;
-    }
-    return new Lock(contender, endTurn);
+    const acquire = async (signal: AbortSignal): Promise<Lock> => {
+      if (tryOnly === true && session.isTaken(contender.key)) throw refusal("Locked");
+      const endTurn = await session
+        .takeTurn(contender.key, withSession(session, signal))
+        .catch((error: unknown) => {
+          throw failureOf(session, error);
+        });
+      try {
+        await contender.acquire(undefined, { signal, tryOnly });
+      } catch (error) {
+        endTurn();
+        throw error;
+      }
+      return new Lock(contender, endTurn);
+    };
+    const awaited = `the lock "${String(name)}"`;
+    return within(client.core, options, awaited, acquire, (late) => late.unlock());
   }
 
   /** The holder's key: the lock's name, a slash, and the lease ID in hexadecimal. */
@@ -57,6 +66,11 @@ export class Lock {
   /** The key's create revision. It rises with each holder, so it serves as a fencing token. */
   get revision(): number {
     return this.#contender.revision;
+  }
+
+  /** A condition that is true only while this lock is held, for the `fence` option of a write. */
+  get fence(): Compare {
+    return this.#contender.fence;
   }
 
   /** The session that holds the lock. */
@@ -71,9 +85,9 @@ export class Lock {
 
   /**
    * Releases the lock by deleting its key. The session stays open. If this rejects because of an
-   * outage, the client releases the lock once the cluster is back.
+   * outage or its signal, the client releases the lock once it can.
    */
-  unlock(): Promise<ResponseHeader> {
-    return this.#contender.release(this.#endTurn);
+  async unlock(options?: WaitOptions): Promise<ResponseHeader> {
+    return await this.#contender.release(readWaitOptions(options, "lock.unlock"), this.#endTurn);
   }
 }

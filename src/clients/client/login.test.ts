@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "#errors";
-import type { ClientOptions } from "./client.ts";
+import type { ClientOptions } from "./client-options.ts";
 import { type Behavior, World } from "../../../test/support/fixtures/client.ts";
 import { STREAMS } from "./methods.ts";
 

@@ -1,7 +1,8 @@
 import { AlarmAction } from "#wire";
+import { oneOf, optionsReader, readCount, readFlag, readId, readText } from "./arguments.ts";
 import type { Core } from "./core.ts";
-import { shown } from "./kv-messages.ts";
 import { ALARM_NUMBERS, METHODS, STREAMS } from "./methods.ts";
+import { readCallOptions, readWriteOptions, WAIT } from "./option-rules.ts";
 import type {
   AlarmKind,
   AlarmResponse,
@@ -14,22 +15,30 @@ import type {
   MaybeHeaderResponse,
   SnapshotChunk,
   StatusResponse,
+  WriteOptions,
 } from "./types.ts";
 
 const DOWNGRADE_ACTIONS = { validate: 0, enable: 1, cancel: 2 } as const;
 
-/** Throws for an unknown name, which would be sent as 0 and so mean something else. */
-function numberOf<N extends string>(numbers: Record<N, number>, name: N, what: string): number {
-  if (Object.hasOwn(numbers, name)) return numbers[name];
-  const names = Object.keys(numbers).join('", "');
-  throw new TypeError(`${what} must be one of "${names}", not ${shown(name)}`);
-}
+/** Options of a call to one member, which leaves no choice of endpoint. */
+export type MemberCallOptions = Omit<CallOptions, "endpoint" | "preferNearest">;
+/** Options of a call that changes one member. */
+export type MemberWriteOptions = Omit<WriteOptions, "endpoint" | "preferNearest">;
+
+const MEMBER_CALL = { ...WAIT, requireLeader: readFlag, failFast: readFlag };
+const readMemberCall = optionsReader<MemberCallOptions>(MEMBER_CALL);
+const readMemberWrite = optionsReader<MemberWriteOptions>({
+  ...MEMBER_CALL,
+  isRepeatable: readFlag,
+});
+const readAlarm = oneOf("none", "nospace", "corrupt", "time_travel");
+const readAction = oneOf("validate", "enable", "cancel");
 
 /**
  * Removes the default timeout, for calls that may take long. Such a call fails if it cannot
  * connect, since it would otherwise wait forever for a member that is down.
  */
-function unlimited(options: CallOptions): CallOptions {
+function unlimited(options: WriteOptions): WriteOptions {
   if (options.timeoutMs !== undefined) return options;
   return { failFast: true, ...options, timeoutMs: Number.POSITIVE_INFINITY };
 }
@@ -44,17 +53,17 @@ export class Maintenance {
   }
 
   /** Lists the active alarms: all of them, or those of one kind. */
-  alarms(kind: AlarmKind = "none", options: CallOptions = {}): Promise<AlarmResponse> {
+  alarms(kind: AlarmKind = "none", options?: CallOptions): Promise<AlarmResponse> {
     return this.#alarm(AlarmAction.GET, 0n, kind, options);
   }
 
   /** Raises an alarm for a member. An alarm can make the whole cluster refuse writes. */
-  activateAlarm(memberId: bigint, kind: AlarmKind, options: CallOptions = {}) {
+  activateAlarm(memberId: bigint, kind: AlarmKind, options?: CallOptions) {
     return this.#alarm(AlarmAction.ACTIVATE, memberId, kind, options);
   }
 
   /** Clears one member's alarm. The response lists it, or is empty if it was not active. */
-  deactivateAlarm(memberId: bigint, kind: AlarmKind, options: CallOptions = {}) {
+  deactivateAlarm(memberId: bigint, kind: AlarmKind, options?: CallOptions) {
     return this.#alarm(AlarmAction.DEACTIVATE, memberId, kind, options);
   }
 
@@ -62,20 +71,29 @@ export class Maintenance {
     action: number,
     memberId: bigint,
     kind: AlarmKind,
-    options: CallOptions,
+    options: CallOptions | undefined,
   ): Promise<AlarmResponse> {
-    const request = { action, memberId, alarm: numberOf(ALARM_NUMBERS, kind, "the alarm") };
-    return await this.#core.unary(METHODS.alarm, request, options);
+    const alarm = ALARM_NUMBERS[readAlarm(kind, "the alarm")];
+    const request = { action, memberId: readId(memberId, "the member"), alarm };
+    return await this.#core.unary(
+      METHODS.alarm,
+      request,
+      readCallOptions(options, "an alarm call"),
+    );
   }
 
   /** Validates, enables or cancels a downgrade to `version`, given as "X.Y". */
   async downgrade(
     action: "validate" | "enable" | "cancel",
     version: string,
-    options: CallOptions = {},
+    options?: WriteOptions,
   ): Promise<DowngradeResponse> {
-    const request = { action: numberOf(DOWNGRADE_ACTIONS, action, "the action"), version };
-    return await this.#core.unary(METHODS.downgrade, request, options);
+    const request = {
+      action: DOWNGRADE_ACTIONS[readAction(action, "the action")],
+      version: readText(version, "the version"),
+    };
+    const call = readWriteOptions(options, "maintenance.downgrade");
+    return await this.#core.unary(METHODS.downgrade, request, call);
   }
 }
 
@@ -91,48 +109,69 @@ export class MemberClient {
     this.endpoint = core.options.endpoints.urlOf(endpoint);
   }
 
-  #pinned<T extends CallOptions>(options: T): T {
+  #pinned(options: MemberWriteOptions): WriteOptions {
     return { ...options, endpoint: this.endpoint };
   }
 
   /** Returns the member's version, database size, leader and log position. */
-  status(options: CallOptions = {}): Promise<StatusResponse> {
-    return this.#core.unary(METHODS.status, {}, this.#pinned(options));
+  async status(options?: MemberCallOptions): Promise<StatusResponse> {
+    const call = readMemberCall(options, "status");
+    return await this.#core.unary(METHODS.status, {}, this.#pinned(call));
   }
 
   /** Hashes the key-value history up to `revision`; 0 = the current revision. */
-  hashKv(revision = 0, options: CallOptions = {}): Promise<HashKvResponse> {
-    return this.#core.unary(METHODS.hashKv, { revision }, this.#pinned(options));
+  async hashKv(revision = 0, options?: MemberCallOptions): Promise<HashKvResponse> {
+    const call = readMemberCall(options, "hashKv");
+    return await this.#core.unary(
+      METHODS.hashKv,
+      { revision: readCount(revision, "the revision") },
+      this.#pinned(call),
+    );
   }
 
   /** Hashes the member's whole store. */
-  hash(options: CallOptions = {}): Promise<HashResponse> {
-    return this.#core.unary(METHODS.hash, {}, this.#pinned(options));
+  async hash(options?: MemberCallOptions): Promise<HashResponse> {
+    const call = readMemberCall(options, "hash");
+    return await this.#core.unary(METHODS.hash, {}, this.#pinned(call));
   }
 
   /**
    * Releases the free space in the member's database file. Without `timeoutMs` there is no timeout,
    * and the call fails fast if the member cannot be reached.
    */
-  defragment(options: CallOptions = {}): Promise<MaybeHeaderResponse> {
-    return this.#core.unary(METHODS.defragment, {}, this.#pinned(unlimited(options)));
+  async defragment(options?: MemberWriteOptions): Promise<MaybeHeaderResponse> {
+    const call = readMemberWrite(options, "defragment");
+    return await this.#core.unary(METHODS.defragment, {}, this.#pinned(unlimited(call)));
   }
 
   /** Transfers leadership to `targetId`. This member must be the leader. */
-  moveLeader(targetId: bigint, options: CallOptions = {}): Promise<MaybeHeaderResponse> {
-    return this.#core.unary(METHODS.moveLeader, { targetId }, this.#pinned(options));
+  async moveLeader(targetId: bigint, options?: MemberWriteOptions): Promise<MaybeHeaderResponse> {
+    const call = readMemberWrite(options, "moveLeader");
+    return await this.#core.unary(
+      METHODS.moveLeader,
+      { targetId: readId(targetId, "the member") },
+      this.#pinned(call),
+    );
   }
 
   /** Calls the standard gRPC health check. */
-  health(service = "", options: CallOptions = {}): Promise<HealthStatus> {
-    return this.#core.unary(METHODS.health, { service }, this.#pinned(options));
+  async health(service = "", options?: MemberCallOptions): Promise<HealthStatus> {
+    const call = readMemberCall(options, "health");
+    return await this.#core.unary(
+      METHODS.health,
+      { service: readText(service, "the service") },
+      this.#pinned(call),
+    );
   }
 
   /**
    * Streams a snapshot of the member's store in chunks; the last chunk is its SHA-256 digest.
    * Timeouts work as for `defragment`.
    */
-  snapshot(options: CallOptions = {}): Promise<Duplex<Record<never, never>, SnapshotChunk>> {
-    return this.#core.ask(STREAMS.snapshot, {}, this.#pinned(options));
+  async snapshot(
+    options?: MemberCallOptions,
+  ): Promise<Duplex<Record<never, never>, SnapshotChunk>> {
+    const call = readMemberCall(options, "snapshot");
+    return await this.#core.ask(STREAMS.snapshot, {}, this.#pinned(call));
   }
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "#errors";
 import { rangeAnswer, type WatchEnd, World } from "../../../test/support/fixtures/client.ts";
-import type { ClientOptions } from "./client.ts";
+import type { ClientOptions } from "./client-options.ts";
 import type { CallOptions } from "./types.ts";
 
 /** A client that has had time to measure servers with these round-trip times. */

@@ -6,9 +6,9 @@ import { offAbort, onAbort } from "./abort.ts";
 import type { Core } from "./core.ts";
 import { ClientError, isRefusal } from "./error.ts";
 import { isTransient } from "./error-table.ts";
-import type { CallOptions } from "./types.ts";
+import type { WriteOptions } from "./types.ts";
 
-type Attempt<T> = (options: CallOptions) => Promise<T>;
+type Attempt<T> = (options: WriteOptions) => Promise<T>;
 
 /** Lasts from the first attempt until the last one has ended. */
 interface Release {
@@ -39,7 +39,7 @@ export class Releases {
   async run<T>(
     name: string,
     attempt: Attempt<T>,
-    options: CallOptions,
+    options: WriteOptions,
     until?: AbortSignal,
   ): Promise<T> {
     const release = this.#pending.get(name) ?? this.#begin(name);

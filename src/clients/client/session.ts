@@ -1,21 +1,37 @@
-import { untilAborted } from "./abort.ts";
+import { onAbort, unlessCancelled } from "./abort.ts";
+import { optionsReader, reader, readId, readPositive, refuseTogether } from "./arguments.ts";
 import type { Claim } from "./claim.ts";
-import { cancelled, isRefusal } from "./error.ts";
+import { isRefusal } from "./error.ts";
 import type { LeaseKeeper } from "./keep-alive.ts";
 import type { Lease } from "./lease.ts";
 import { SESSION_TTL_SECONDS_DEFAULT } from "./limits.ts";
-import { SESSION } from "./option-rules.ts";
-import type { CallOptions } from "./types.ts";
+import { readWriteOptions, WRITE } from "./option-rules.ts";
+import type { WriteOptions } from "./types.ts";
 
 /** Options of {@link Client.session}. */
-export interface SessionOptions extends CallOptions {
+export interface SessionOptions extends WriteOptions {
   /** The TTL of the lease to grant. Default 60. */
   readonly ttlSeconds?: number | undefined;
   /**
-   * An existing lease to keep alive. Two clients that share a lease must not take the same lock.
+   * An existing lease to keep alive. The call renews it once, and rejects if it is gone. Two
+   * clients that share a lease must not take the same lock.
    */
   readonly lease?: bigint | undefined;
 }
+
+const readOptions = optionsReader<SessionOptions>(
+  { ttlSeconds: readPositive, lease: readId, ...WRITE },
+  (options) => {
+    refuseTogether(options, "lease", "ttlSeconds");
+    refuseTogether(options, "lease", "isRepeatable");
+  },
+);
+
+/** Accepts a session from another copy of the library too. */
+export const readSession = reader<Session>(
+  "the result of `await client.session()`",
+  (given?: Session) => typeof given?.takeTurn === "function",
+);
 
 /** A lease that is kept alive, to which locks and candidacies are bound. */
 export class Session {
@@ -39,16 +55,21 @@ export class Session {
     this.lease = keeper.id;
     this.#leases = leases;
     this.#keeper = keeper;
-    this.over = AbortSignal.any([keeper.lost, this.#closed.signal]);
+    this.over = this.#closed.signal;
+    const end = (): void => this.#closed.abort(keeper.lost.reason);
+    if (keeper.lost.aborted) end();
+    else onAbort(keeper.lost, end);
   }
 
   /** @internal Use `Client.session`. */
-  static async open(leases: Lease, options: SessionOptions): Promise<Session> {
-    SESSION.check(options);
-    if (options.lease !== undefined)
-      return new Session(leases, leases.keepAlive(options.lease), true);
-    const { ttlSeconds = SESSION_TTL_SECONDS_DEFAULT, signal, timeoutMs } = options;
-    return new Session(leases, await leases.grantKept(ttlSeconds, { signal, timeoutMs }));
+  static async open(leases: Lease, options: SessionOptions | undefined): Promise<Session> {
+    const read = readOptions(options, "client.session");
+    const { lease = 0n, ttlSeconds = SESSION_TTL_SECONDS_DEFAULT, isRepeatable, ...call } = read;
+    if (lease === 0n) {
+      return new Session(leases, await leases.grantKept(ttlSeconds, { ...call, isRepeatable }));
+    }
+    await leases.keepAliveOnce(lease, call);
+    return new Session(leases, leases.keepAlive(lease), true);
   }
 
   /** Aborted when the lease is lost, and with it every lock and candidacy of the session. */
@@ -66,9 +87,10 @@ export class Session {
    * Revokes the lease, which deletes its keys and releases its locks. If this rejects because of an
    * outage, the client revokes the lease once the cluster is back.
    */
-  async close(options: CallOptions = {}): Promise<void> {
+  async close(options?: WriteOptions): Promise<void> {
+    const call = readWriteOptions(options, "session.close");
     this.orphan();
-    await this.#leases.revoke(this.lease, options).catch((error: unknown) => {
+    await this.#leases.revoke(this.lease, call).catch((error: unknown) => {
       const isGone = isRefusal(error, "LeaseNotFound");
       if (isGone && this.#mayBeRevoked) return;
       this.#mayBeRevoked = !isGone;
@@ -88,7 +110,7 @@ export class Session {
   async takeTurn(key: Buffer, signal: AbortSignal): Promise<() => void> {
     const name = key.toString("latin1");
     for (let taken = this.#turns.get(name); taken !== undefined; taken = this.#turns.get(name)) {
-      await untilAborted(taken, signal).catch(() => Promise.reject(cancelled()));
+      await unlessCancelled(taken, signal);
     }
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#turns.set(name, promise);

@@ -66,7 +66,10 @@ async function setUp(t: TestContext) {
     call.atEnd(() => watches.clear());
   };
   const grant = (call) => call.respond(grantAnswer(7n, 60));
-  const renew = (call) => (call.onMessage = () => call.send(renewal(7n, 60)));
+  const renew = (call) => {
+    call.onMessage = () => call.send(renewal(7n, 60));
+    call.onHalfClose = () => call.end();
+  };
   const methods = new Map([
     ["/etcdserverpb.KV/Range", { kind: "unary", handle: get }],
     ["/etcdserverpb.KV/Txn", { kind: "unary", handle: txn }],

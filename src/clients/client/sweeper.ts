@@ -10,7 +10,6 @@
 import { bytesFromLatin1, type Key } from "#base";
 import { untilAborted } from "./abort.ts";
 import { isRefusal } from "./error.ts";
-import type { Kv } from "./kv.ts";
 import { SWEEPERS_MAX } from "./limits.ts";
 import type { PatternContext } from "./patterns/context.ts";
 import { claimsOf, type Session } from "./session.ts";
@@ -29,13 +28,11 @@ interface Sweeper {
  */
 export class Sweepers {
   readonly #client: PatternContext;
-  readonly #kv: Kv;
   /** The sweepers by lock key, oldest first. */
   readonly #entries = new Map<Key, Sweeper>();
 
-  constructor(client: PatternContext, kv: Kv) {
+  constructor(client: PatternContext) {
     this.#client = client;
-    this.#kv = kv;
   }
 
   start(id: Key, session: Session): void {
@@ -91,14 +88,14 @@ export class Sweepers {
   async #sweep(id: Key, { session, nudge }: Sweeper, signal: AbortSignal): Promise<void> {
     const key = bytesFromLatin1(id);
     if (claimsOf(session).has(id)) return await untilAborted(nudge.promise, signal);
-    const { header, kvs } = await this.#kv.get(key, { signal });
+    const { header, kvs } = await this.#client.store.get(key, { signal });
     if (claimsOf(session).has(id) || signal.aborted) return;
     if (kvs[0] !== undefined) {
       // Delete the key only if it is unchanged. A call that asks for the lock from now on writes
       // the key again, so this delete cannot remove a key that is wanted.
       const isUnchanged = compare.modRevision(key, "=", kvs[0].modRevision);
       const txn = { compare: [isUnchanged], success: [op.delete(key)], failure: [] };
-      await this.#kv.commit(txn, { signal, isRepeatable: true });
+      await this.#client.store.commit(txn, { signal, isRepeatable: true });
       return;
     }
     const watch = this.#client.watch(key, { startRevision: header.revision + 1, signal });

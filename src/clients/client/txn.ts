@@ -11,50 +11,39 @@ import {
   type TxnRequest,
 } from "#wire";
 import {
-  deleteRequestOf,
-  putRequestOf,
-  rangeRequestOf,
-  shown,
-  spanOf,
-  valueOf,
-} from "./kv-messages.ts";
-import { DELETE, GET, NUMBER, PUT, SPAN } from "./option-rules.ts";
+  listOf,
+  oneOf,
+  optionsReader,
+  type Reader,
+  readBytes,
+  reader,
+  readId,
+  readInteger,
+} from "./arguments.ts";
+import { deleteRequestOf, putRequestOf, rangeRequestOf, spanOf } from "./kv-messages.ts";
+import { checkSpan, DELETE, GET, PUT, SPAN } from "./option-rules.ts";
 import type {
   Bytes,
-  CallOptions,
+  CommitOptions,
+  Compare,
   DeleteRequest,
   GetRequest,
   KeySpan,
   PutRequest,
+  Relation,
   TxnResponse,
 } from "./types.ts";
 
-/** The operator of a condition. The stored field is on its left, and the operand on its right. */
-export type Relation = "=" | "!=" | ">" | "<";
-
-/** One condition; made by `compare`. */
-export interface Compare {
-  /** The key to test, or the start of the range. */
-  readonly key: Bytes;
-  /** If this selects a range, the condition must hold for every key in it. */
-  readonly span: KeySpan;
-  /** The comparison operator. */
-  readonly relation: Relation;
-  /** The field to test, and the value to compare it with. */
-  readonly operand: NonNullable<WireCompare["operand"]>;
-}
-
 /** One operation; made by `op`. */
-export type Op =
-  | { readonly kind: "get"; readonly key: Bytes; readonly get: GetRequest }
-  | {
-      readonly kind: "put";
-      readonly key: Bytes;
-      readonly value: Bytes;
-      readonly put: PutRequest;
-    }
-  | { readonly kind: "delete"; readonly key: Bytes; readonly request: DeleteRequest }
-  | { readonly kind: "txn"; readonly txn: TxnParts };
+export type Op = {
+  /** @internal Shows that the arguments have been checked and copied. */
+  readonly madeBy: "op";
+} & (
+  | { readonly kind: "get"; readonly key: Buffer; readonly get: GetRequest }
+  | { readonly kind: "put"; readonly key: Buffer; readonly value: Buffer; readonly put: PutRequest }
+  | { readonly kind: "delete"; readonly key: Buffer; readonly request: DeleteRequest }
+  | { readonly kind: "txn"; readonly txn: TxnParts }
+);
 
 /** A transaction as data. All compares must hold for `success` to run, else `failure` does. */
 export interface TxnParts {
@@ -66,40 +55,105 @@ export interface TxnParts {
   readonly failure: readonly Op[];
 }
 
+const readSpan = optionsReader<KeySpan>(SPAN, checkSpan);
+const readGet = optionsReader<GetRequest>(GET, checkSpan);
+const readPut = optionsReader<PutRequest>(PUT);
+const readDelete = optionsReader<DeleteRequest>(DELETE, checkSpan);
+const readRelation = oneOf("=", "!=", ">", "<");
+
+const readCompares = listOf(
+  reader<Compare>("made by `compare`", (given?: Compare) => given?.madeBy === "compare"),
+);
+const readOps = listOf(reader<Op>("made by `op`", (given?: Op) => given?.madeBy === "op"));
+const readLists = optionsReader<TxnParts>({
+  compare: readCompares,
+  success: readOps,
+  failure: readOps,
+});
+
+export const readParts: Reader<TxnParts> = (given, method) => {
+  // A builder has the three lists as its only properties.
+  const isBuilder = typeof (given as TxnBuilder | undefined)?.andThen === "function";
+  const parts = readLists(isBuilder ? { ...(given as TxnParts) } : given, method);
+  if (parts.compare && parts.success && parts.failure) return parts;
+  throw new TypeError(`${method} needs the three arrays compare, success and failure`);
+};
+
+export const readFence = reader<Compare>(
+  "the `fence` of a lock or leadership",
+  (given?: Compare) => given?.madeBy === "compare" && given.operand.kind === "createRevision",
+);
+
+function compared(
+  key: Bytes,
+  relation: Relation,
+  operand: Compare["operand"],
+  span?: KeySpan,
+): Compare {
+  return {
+    madeBy: "compare",
+    key: readBytes(key, "the key"),
+    span: readSpan(span, "compare"),
+    relation: readRelation(relation, "the relation"),
+    operand,
+  };
+}
+
 /** Conditions of a transaction: `compare.version("key", "=", 0)` = the key does not exist. */
 export const compare = {
   /** Tests the number of writes since the key was created, which is 0 for a missing key. */
-  version: (key: Bytes, relation: Relation, value: number, span: KeySpan = {}): Compare => {
-    return { key, span, relation, operand: { kind: "version", value } };
+  version: (key: Bytes, relation: Relation, value: number, span?: KeySpan): Compare => {
+    const operand = { kind: "version", value: readInteger(value, "the version") } as const;
+    return compared(key, relation, operand, span);
   },
   /** Tests the revision at which the key was created, which is 0 for a missing key. */
-  createRevision: (key: Bytes, relation: Relation, value: number, span: KeySpan = {}): Compare => {
-    return { key, span, relation, operand: { kind: "createRevision", value } };
+  createRevision: (key: Bytes, relation: Relation, value: number, span?: KeySpan): Compare => {
+    const operand = { kind: "createRevision", value: readInteger(value, "the revision") } as const;
+    return compared(key, relation, operand, span);
   },
   /** Tests the revision of the key's last write, which is 0 for a missing key. */
-  modRevision: (key: Bytes, relation: Relation, value: number, span: KeySpan = {}): Compare => {
-    return { key, span, relation, operand: { kind: "modRevision", value } };
+  modRevision: (key: Bytes, relation: Relation, value: number, span?: KeySpan): Compare => {
+    const operand = { kind: "modRevision", value: readInteger(value, "the revision") } as const;
+    return compared(key, relation, operand, span);
   },
   /** Compares the key's value byte by byte. Every relation is false for a missing key. */
-  value: (key: Bytes, relation: Relation, value: Bytes, span: KeySpan = {}): Compare => {
-    return { key, span, relation, operand: { kind: "value", value: valueOf(value) } };
+  value: (key: Bytes, relation: Relation, value: Bytes, span?: KeySpan): Compare => {
+    const operand = { kind: "value", value: readBytes(value, "the value") } as const;
+    return compared(key, relation, operand, span);
   },
   /** Tests the ID of the key's lease, which is 0n if it has none. */
-  lease: (key: Bytes, relation: Relation, value: bigint, span: KeySpan = {}): Compare => {
-    return { key, span, relation, operand: { kind: "lease", value } };
+  lease: (key: Bytes, relation: Relation, value: bigint, span?: KeySpan): Compare => {
+    const operand = { kind: "lease", value: readId(value, "the lease") } as const;
+    return compared(key, relation, operand, span);
   },
 };
 
 /** Operations of a transaction. */
 export const op = {
   /** Reads a key or a range of keys. */
-  get: (key: Bytes, get: GetRequest = {}): Op => ({ kind: "get", key, get }),
+  get: (key: Bytes, get?: GetRequest): Op => ({
+    madeBy: "op",
+    kind: "get",
+    key: readBytes(key, "the key"),
+    get: readGet(get, "op.get"),
+  }),
   /** Writes a key. To make the key expire, pass a `lease`; `ttlSeconds` is not accepted. */
-  put: (key: Bytes, value: Bytes, put: PutRequest = {}): Op => ({ kind: "put", key, value, put }),
+  put: (key: Bytes, value: Bytes, put?: PutRequest): Op => ({
+    madeBy: "op",
+    kind: "put",
+    key: readBytes(key, "the key"),
+    value: readBytes(value, "the value"),
+    put: readPut(put, "op.put"),
+  }),
   /** Deletes a key or a range of keys. */
-  delete: (key: Bytes, request: DeleteRequest = {}): Op => ({ kind: "delete", key, request }),
+  delete: (key: Bytes, request?: DeleteRequest): Op => ({
+    madeBy: "op",
+    kind: "delete",
+    key: readBytes(key, "the key"),
+    request: readDelete(request, "op.delete"),
+  }),
   /** Runs a nested transaction. */
-  txn: (txn: TxnParts): Op => ({ kind: "txn", txn }),
+  txn: (txn: TxnParts): Op => ({ madeBy: "op", kind: "txn", txn: readParts(txn, "op.txn") }),
 };
 
 const RESULTS: Readonly<Record<Relation, number>> = {
@@ -125,29 +179,17 @@ export function txnRequestOf(parts: TxnParts, namespace: Key): TxnRequest {
 }
 
 function compareOf({ key, span, relation, operand }: Compare, namespace: Key): WireCompare {
-  SPAN.check(span);
-  const { kind, value } = operand;
-  // Null has always counted as 0. Undefined would be sent as the smallest integer.
-  if (kind !== "value" && kind !== "lease" && value !== null && !NUMBER.accepts(value)) {
-    throw new TypeError(`compare.${kind} takes a number, not ${shown(value)}`);
-  }
-  const target = TARGETS[kind];
-  return { ...spanOf(key, span, namespace), result: resultOf(relation), target, operand };
+  const target = TARGETS[operand.kind];
+  return { ...spanOf(key, span, namespace), result: RESULTS[relation], target, operand };
 }
 
 function requestOpOf(part: Op, namespace: Key): RequestOp {
   switch (part.kind) {
     case "get":
-      GET.check(part.get);
       return { kind: "range", range: rangeRequestOf(part.key, part.get, namespace) };
     case "put":
-      PUT.check(part.put);
-      if ("ttlSeconds" in part.put && part.put.ttlSeconds !== undefined) {
-        throw new TypeError("a put in a transaction takes no ttlSeconds: give it a lease");
-      }
       return { kind: "put", put: putRequestOf(part.key, part.value, part.put, namespace) };
     case "delete": {
-      DELETE.check(part.request);
       const deleteRange = deleteRequestOf(part.key, part.request, namespace);
       return { kind: "deleteRange", deleteRange };
     }
@@ -167,42 +209,41 @@ export class TxnBuilder implements TxnParts {
   readonly success: Op[] = [];
   /** The operations added by `orElse`. */
   readonly failure: Op[] = [];
-  readonly #commit: (parts: TxnParts, options: CallOptions) => Promise<TxnResponse>;
+  readonly #commit: (parts: TxnParts, options?: CommitOptions) => Promise<TxnResponse>;
 
   /** Creates a builder that sends its transaction through `commit`. See {@link Kv.txn}. */
-  constructor(commit: (parts: TxnParts, options: CallOptions) => Promise<TxnResponse>) {
+  constructor(commit: (parts: TxnParts, options?: CommitOptions) => Promise<TxnResponse>) {
     this.#commit = commit;
   }
 
   /** Adds conditions, which must all hold. */
   if(...compares: readonly Compare[]): this {
-    this.compare.push(...compares);
+    this.compare.push(...readCompares(compares, "the conditions"));
     return this;
   }
 
   /** Adds operations that run if all compares hold. */
   andThen(...ops: readonly Op[]): this {
-    this.success.push(...ops);
+    this.success.push(...readOps(ops, "the operations"));
     return this;
   }
 
   /** Adds operations that run if any compare fails. */
   orElse(...ops: readonly Op[]): this {
-    this.failure.push(...ops);
+    this.failure.push(...readOps(ops, "the operations"));
     return this;
   }
 
   /** Runs the transaction atomically. A failed condition is not an error: check `succeeded`. */
-  commit(options: CallOptions = {}): Promise<TxnResponse> {
+  commit(options?: CommitOptions): Promise<TxnResponse> {
     return this.#commit(this, options);
   }
 }
 
-/**
- * Converts an operator to its wire value. Throws for an unknown operator, which a JavaScript caller
- * could pass and the server would treat as "=".
- */
-function resultOf(relation: Relation): number {
-  if (Object.hasOwn(RESULTS, relation)) return RESULTS[relation];
-  throw new TypeError(`a compare takes "=", "!=", ">" or "<", not ${JSON.stringify(relation)}`);
-}
+// `await` on a builder would otherwise succeed without running the transaction.
+// oxlint-disable-next-line unicorn/no-thenable
+Object.defineProperty(TxnBuilder.prototype, "then", {
+  value: (): never => {
+    throw new TypeError("a transaction is no promise: add operations by andThen, and call commit");
+  },
+});

@@ -3,35 +3,54 @@
  * member and cluster IDs are bigint (0n = none); revisions, terms, indexes and counts are numbers.
  * Names of durations include their unit.
  */
-import type { ResponseHeader } from "#wire";
+import type { Compare as WireCompare, ResponseHeader } from "#wire";
 
 export type { ResponseHeader };
 
 /** A key or value. Strings are encoded as UTF-8; bytes are read before the call returns. */
 export type Bytes = string | Uint8Array;
 
-/** Options that every call accepts. */
-export interface CallOptions {
-  /** Cancels the call, which fails with "context canceled". Many calls can share one signal. */
+/** Options of every call that waits. */
+export interface WaitOptions {
+  /** Ends the wait with "context canceled". Many calls can share one signal. */
   readonly signal?: AbortSignal | undefined;
   /**
    * Timeout in milliseconds, including retries and waiting for a connection. The call then fails
-   * with DEADLINE_EXCEEDED. Unary calls default to the client's `timeoutMs`. Infinity = none.
+   * with DEADLINE_EXCEEDED. Infinity = none. The default is the client's `timeoutMs`, but streams
+   * and the waits for a lock or an election have none.
    */
   readonly timeoutMs?: number | undefined;
+}
+
+/** Options of a request to a member. */
+export interface CallOptions extends WaitOptions {
   /** Pins the call to this endpoint, which need not be one of the client's. */
   readonly endpoint?: string | undefined;
   /** If false, the call may go to any endpoint, however far away. Default true. */
   readonly preferNearest?: boolean | undefined;
   /** Makes a member that has no leader reject the call at once. */
   readonly requireLeader?: boolean | undefined;
-  /** Marks a write as idempotent, so that it is retried like a read. */
-  readonly isRepeatable?: boolean | undefined;
   /**
    * Fails with UNAVAILABLE as soon as all endpoints have failed to connect, instead of retrying
    * until `timeoutMs`.
    */
   readonly failFast?: boolean | undefined;
+}
+
+/** Options of a request that the client does not repeat if it may have been applied. */
+export interface WriteOptions extends CallOptions {
+  /** Marks the write as idempotent, so that it is retried like a read. */
+  readonly isRepeatable?: boolean | undefined;
+}
+
+/** Options of the calls that write keys. */
+export interface FencedOptions extends WriteOptions {
+  /**
+   * The `fence` of a lock or leadership. The write happens only while that is held, and otherwise
+   * rejects with {@link LockLostError}. If the response is lost, it rejects with
+   * {@link OutcomeUnknownError}.
+   */
+  readonly fence?: Compare | undefined;
 }
 
 /**
@@ -61,6 +80,23 @@ export interface KeySpan {
   readonly prefix?: boolean | undefined;
   /** All keys from `key` on. */
   readonly fromKey?: boolean | undefined;
+}
+
+/** The operator of a condition. The stored field is on its left, and the operand on its right. */
+export type Relation = "=" | "!=" | ">" | "<";
+
+/** One condition; made by `compare`. */
+export interface Compare {
+  /** The key to test, or the start of the range. */
+  readonly key: Buffer;
+  /** If this selects a range, the condition must hold for every key in it. */
+  readonly span: KeySpan;
+  /** The comparison operator. */
+  readonly relation: Relation;
+  /** The field to test, and the value to compare it with. */
+  readonly operand: NonNullable<WireCompare["operand"]>;
+  /** @internal Shows that the arguments have been checked and copied. */
+  readonly madeBy: "compare";
 }
 
 /** What a read selects and returns, alone or in a transaction. */
@@ -109,14 +145,14 @@ export interface DeleteRequest extends KeySpan {
 
 /** Options of the calls that can report the cluster's {@link Client.incarnation}. */
 export interface IncarnationOptions extends CallOptions {
-  /** Adds the cluster's incarnation ID to the response of `kv.get` or `kv.commit`. */
+  /** Adds the cluster's incarnation ID to the response. */
   readonly withIncarnation?: boolean | undefined;
 }
 
 /** Options of {@link Kv.get}. */
 export interface GetOptions extends GetRequest, IncarnationOptions {}
 /** Options of {@link Kv.put}. */
-export interface PutOptions extends PutRequest, CallOptions {
+export interface PutOptions extends PutRequest, FencedOptions {
   /**
    * Deletes the key after this time, unless it is put again. The key gets a lease of its own; a
    * lease that the key no longer uses is revoked or expires. If the response is lost, the put
@@ -125,9 +161,11 @@ export interface PutOptions extends PutRequest, CallOptions {
   readonly ttlSeconds?: number | undefined;
 }
 /** Options of {@link Kv.delete}. */
-export interface DeleteOptions extends DeleteRequest, CallOptions {}
+export interface DeleteOptions extends DeleteRequest, FencedOptions {}
+/** Options of {@link Kv.commit} and {@link TxnBuilder.commit}. */
+export interface CommitOptions extends FencedOptions, IncarnationOptions {}
 /** Options of {@link Kv.compact}. */
-export interface CompactOptions extends CallOptions {
+export interface CompactOptions extends WriteOptions {
   /** Waits until the compacted revisions are removed from the database file. */
   readonly physical?: boolean | undefined;
 }
@@ -136,7 +174,7 @@ export interface CompactOptions extends CallOptions {
 export type NewValue = Bytes | null | undefined;
 
 /** Options of {@link Kv.update} and {@link Kv.increment}. */
-export interface UpdateOptions extends CallOptions {
+export interface UpdateOptions extends FencedOptions {
   /**
    * No new attempt begins after this time. Each request within an attempt also gets this full
    * timeout, so that a write is not abandoned just after it was sent. Default: the client's

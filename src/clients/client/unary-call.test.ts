@@ -520,7 +520,7 @@ test("grant: without a TTL → a TypeError, in place of the server's shortest le
   for (const ttl of [undefined, { ttlSeconds: 60 }, Number.NaN] as number[]) {
     await assert.rejects(
       world.end(world.client.lease.grant(ttl)),
-      /^TypeError: a lease needs a TTL/,
+      /^TypeError: ttlSeconds must be a positive integer/,
     );
   }
   world.client.close();

@@ -10,7 +10,7 @@ import { backoffMs, type Timer } from "#io";
 import { offAbort, onAbort } from "./abort.ts";
 import type { Waiter } from "./balancer.ts";
 import type { CallContext } from "./call-context.ts";
-import { cancelled, ClientError } from "./error.ts";
+import { cancelled, ClientError, rejectWithCaller } from "./error.ts";
 import { needsToken, receivedError, type Remedy } from "./error-table.ts";
 import {
   ATTEMPTS_MAX,
@@ -24,7 +24,7 @@ import type { Link } from "./link.ts";
 import { METHODS } from "./methods.ts";
 import type { UnaryMethod } from "./method.ts";
 import type { Sender } from "./send-queue.ts";
-import type { CallOptions, MaybeHeaderResponse } from "./types.ts";
+import type { MaybeHeaderResponse, WriteOptions } from "./types.ts";
 
 /**
  * The write methods for which a "no leader" error proves that the write had no effect, because a
@@ -40,7 +40,7 @@ const UNFORWARDED_WRITES: ReadonlySet<string> = new Set([
   "/etcdserverpb.Lease/LeaseRevoke",
 ]);
 
-export interface UnaryOptions extends CallOptions {
+export interface UnaryOptions extends WriteOptions {
   /** Called with the monotonic start time of each attempt, including the one that succeeds. */
   readonly onSent?: ((nowMs: number) => void) | undefined;
   /** Called for each attempt that ends without a response, and may take effect all the same. */
@@ -56,8 +56,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   readonly #method: UnaryMethod<Q, R>;
   readonly #bytes: Buffer;
   readonly #options: UnaryOptions;
-  readonly #resolve: (response: R) => void;
-  readonly #reject: (error: unknown) => void;
+  readonly #resolve: (response: R | Promise<never>) => void;
   readonly #timeoutMs: number;
   #deadlineMs: number;
   /** The attempts so far, excluding those that a rate quota refused. */
@@ -94,8 +93,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     method: UnaryMethod<Q, R>,
     bytes: Buffer,
     options: UnaryOptions,
-    resolve: (response: R) => void,
-    reject: (error: unknown) => void,
+    resolve: (response: R | Promise<never>) => void,
   ) {
     const { endpoint } = options;
     this.#core = core;
@@ -103,7 +101,6 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     this.#bytes = bytes;
     this.#options = options;
     this.#resolve = resolve;
-    this.#reject = reject;
     this.endpoint = endpoint === undefined ? undefined : core.options.endpoints.one(endpoint);
     this.failFast = options.failFast ?? false;
     this.#timeoutMs = options.timeoutMs ?? core.options.timeoutMs;
@@ -194,8 +191,11 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     assert(!this.#isDone && this.#call === undefined, "a call was sent twice, or after its end");
     const client = link.client;
     if (client === undefined) return this.#wait();
-    const { clock, needsLogin } = this.#core;
+    const { balancer, clock, needsLogin } = this.#core;
     if (needsLogin && !this.#isLogin) return this.#logIn(link);
+    if (this.endpoint === undefined && !this.#isLogin && balancer.clusters.areMixed) {
+      return this.#fail(balancer.clusters.refuse(this.#core.metadata({}, true)));
+    }
     const nowMs = clock.monotonicMs();
     const leftMs = this.#deadlineMs - nowMs;
     if (leftMs <= 0) return this.#expire();
@@ -276,7 +276,12 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
       return;
     }
     const clusterId = (response as MaybeHeaderResponse | undefined)?.header?.clusterId;
-    if (clusterId && this.endpoint === undefined) this.#core.balancer.noteCluster(link, clusterId);
+    const { clusters } = this.#core.balancer;
+    if (clusterId && this.endpoint === undefined && !clusters.note(link, clusterId)) {
+      this.#noteUnknownOutcome();
+      this.#fail(clusters.refuse(this.#core.metadata({}, true)));
+      return;
+    }
     this.#end();
     this.#resolve(response);
   }
@@ -405,6 +410,10 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     if (!isMisleading) return this.#reject(error);
     const { code, message, endpoint, detail, connectionCodes } = error;
     this.#reject(new ClientError(code, message, { endpoint, detail, connectionCodes }));
+  }
+
+  #reject(error: unknown): void {
+    this.#resolve(rejectWithCaller(error));
   }
 
   #end(): void {

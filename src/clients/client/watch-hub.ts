@@ -5,14 +5,20 @@
 import { assert, AssertionError } from "#base";
 import { Code } from "#errors";
 import type { Timer } from "#io";
-import type { WatchId, WatchRequest, WatchResponse } from "#wire";
+import type { ResponseHeader, WatchId, WatchRequest, WatchResponse } from "#wire";
 import { pause } from "./abort.ts";
 import type { Core } from "./core.ts";
 import type { DuplexCall } from "./duplex.ts";
 import { ClientError, closing, isRefusal } from "./error.ts";
 import { isTransient, needsToken } from "./error-table.ts";
 import type { Backoff } from "./backoff.ts";
-import { INCARNATION_POLL_MS, INCARNATION_POLLS_MAX, LOGINS_MAX, RETRY_MS_MAX } from "./limits.ts";
+import {
+  CATCH_UP_POLL_MS,
+  INCARNATION_POLL_MS,
+  INCARNATION_POLLS_MAX,
+  LOGINS_MAX,
+  RETRY_MS_MAX,
+} from "./limits.ts";
 import { METHODS, STREAMS } from "./methods.ts";
 import { CompactedError, type Subscription, type WatchHost } from "./watch.ts";
 
@@ -45,6 +51,7 @@ export class ClientWatchHub implements WatchHost {
   #incarnation: string | undefined = undefined;
   #incarnationPoll: Timer | undefined = undefined;
   #progressPoll: Timer | undefined = undefined;
+  #catchUpPoll: Timer | undefined = undefined;
   /**
    * Who asked for the last progress notification: this hub's periodic poll, or the application.
    * "waiting caller" means that the application's request is still unanswered.
@@ -97,7 +104,7 @@ export class ClientWatchHub implements WatchHost {
   }
 
   close(): void {
-    for (const subscription of this.#subscriptions) subscription.fail(closing());
+    for (const subscription of this.#subscriptions) subscription.abort(closing());
     this.#stop();
   }
 
@@ -135,12 +142,15 @@ export class ClientWatchHub implements WatchHost {
       this.#stream = undefined;
       this.#incarnationPoll?.cancel();
       this.#progressPoll?.cancel();
+      this.#catchUpPoll?.cancel();
+      this.#catchUpPoll = undefined;
       this.#progressFor = "caller";
       this.#byId.clear();
       this.#creating = [];
       for (const subscription of this.#subscriptions) subscription.watchId = 0;
       for (const subscription of this.#subscriptions) {
         if (error !== undefined && this.#isFinal(subscription, error)) subscription.fail(error);
+        else subscription.interrupted();
       }
       if (this.#subscriptions.size > 0) await this.#backoff.take(this.#abort.signal);
     }
@@ -201,6 +211,24 @@ export class ClientWatchHub implements WatchHost {
         this.#send({ kind: "progress" });
       }
       this.#prepareToMove(stream);
+    });
+  }
+
+  /**
+   * Finds out when the resumed watches have caught up, which events alone do not show. etcd may
+   * answer a progress request too early or never, so there a pause in the events has to do.
+   */
+  #pollCatchUp(): void {
+    this.#catchUpPoll ??= this.#core.timers.after(CATCH_UP_POLL_MS, () => {
+      this.#catchUpPoll = undefined;
+      const behind = [...this.#byId.values()].filter(({ isCatchingUp }) => isCatchingUp);
+      if (behind.length === 0) return;
+      if (this.#stream?.incarnation === undefined) for (const one of behind) one.polled();
+      else {
+        if (this.#progressFor !== "waiting caller") this.#progressFor = "hub";
+        this.#send({ kind: "progress" });
+      }
+      this.#pollCatchUp();
     });
   }
 
@@ -284,10 +312,21 @@ export class ClientWatchHub implements WatchHost {
     this.#byId.set(response.watchId, subscription);
     const { header } = response;
     const { resetDetector } = subscription;
-    const reset = resetDetector.checkIdentity(header, this.#incarnation);
+    const reset =
+      this.#checkCluster(header) ?? resetDetector.checkIdentity(header, this.#incarnation);
     if (reset !== undefined) subscription.fail(reset);
     else if (header.revision >= resetDetector.revision) subscription.accepted(header);
     else void this.#verifyRevision(subscription, this.#stream as WatchStream);
+    if (subscription.isCatchingUp) this.#pollCatchUp();
+  }
+
+  /** Returns an error if the client's endpoints belong to different clusters. */
+  #checkCluster({ clusterId }: ResponseHeader): ClientError | undefined {
+    if (this.#group.endpoint !== undefined || clusterId === 0n) return undefined;
+    const { balancer } = this.#core;
+    const link = balancer.linkOf((this.#stream as WatchStream).endpoint);
+    if (balancer.clusters.note(link, clusterId)) return undefined;
+    return balancer.clusters.refuse(this.#core.metadata({}, true));
   }
 
   #canceled(subscription: Subscription, response: WatchResponse): void {
@@ -296,6 +335,7 @@ export class ClientWatchHub implements WatchHost {
     if (response.compactRevision > 0) {
       subscription.fail(new CompactedError(response.compactRevision));
     } else if (response.cancelReason !== "") {
+      subscription.interrupted();
       void this.#refused(subscription, parseCancelReason(response.cancelReason));
     } else {
       this.#create(subscription);

@@ -1,17 +1,28 @@
 /** The client side of one watch: its queue of unread events and the revision to resume from. */
 import { assert, type Key } from "#base";
-import { Code, errors } from "#errors";
+import { errors } from "#errors";
 import type { RangeRequest, WatchCreateRequest, WatchId, WatchResponse } from "#wire";
 import { offAbort, onAbort } from "./abort.ts";
-import { ClientError, shareAcrossCopies } from "./error.ts";
+import {
+  listOf,
+  oneOf,
+  optionsReader,
+  readCount,
+  readFlag,
+  readFunction,
+  readText,
+} from "./arguments.ts";
+import { cancelled, ClientError, rejectWithCaller, shareAcrossCopies } from "./error.ts";
 import { ResetDetector } from "./cluster-reset.ts";
 import { keyValueOf, rangeRequestOf, spanOf } from "./kv-messages.ts";
 import {
+  CATCH_UP_QUIET_POLLS,
   WATCH_FRAGMENTS_BYTES_MAX,
   WATCH_QUEUE_BATCHES_MAX,
   WATCH_QUEUE_BYTES_MAX,
 } from "./limits.ts";
-import type { Bytes, KeySpan, KeyValue, ResponseHeader } from "./types.ts";
+import { checkSpan, SPAN, WAIT } from "./option-rules.ts";
+import type { KeySpan, KeyValue, ResponseHeader } from "./types.ts";
 
 /** Options of {@link Client.watch}. */
 export interface WatchOptions extends KeySpan {
@@ -28,16 +39,40 @@ export interface WatchOptions extends KeySpan {
   readonly progressNotify?: boolean | undefined;
   /** Event types to omit. */
   readonly filters?: readonly ("noPut" | "noDelete")[] | undefined;
-  /** Ends the watch, which then throws "context canceled". */
+  /** Ends the watch, which drops its unread batches and throws "context canceled". */
   readonly signal?: AbortSignal | undefined;
+  /** Ends the watch with DEADLINE_EXCEEDED unless it is created in this time. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
+  /** Called when {@link Watch.isStale} changes, which it first does once the watch is created. */
+  readonly onStaleChange?: ((isStale: boolean) => void) | undefined;
   /** Pins the watch to this endpoint. */
   readonly endpoint?: string | undefined;
   /**
    * Moves to another endpoint when the current member loses its leader. Default true. If false, a
-   * watch on a partitioned member silently stops receiving events.
+   * watch on a partitioned member stops receiving events, and `isStale` does not show it.
    */
   readonly requireLeader?: boolean | undefined;
 }
+
+export const readWatchOptions = optionsReader<WatchOptions>(
+  {
+    ...SPAN,
+    startRevision: readCount,
+    incarnation: readText,
+    prevKv: readFlag,
+    progressNotify: readFlag,
+    filters: listOf(oneOf("noPut", "noDelete")),
+    ...WAIT,
+    onStaleChange: readFunction,
+    endpoint: readText,
+    requireLeader: readFlag,
+  },
+  (options) => {
+    checkSpan(options);
+    if (options.requireLeader !== false || options.onStaleChange === undefined) return;
+    throw new TypeError("onStaleChange cannot report a lost leader if requireLeader is false");
+  },
+);
 
 export interface FollowOptions extends WatchOptions {
   /**
@@ -98,6 +133,11 @@ export interface Watch extends AsyncIterableIterator<WatchBatch> {
   readonly nextRevision: number;
   /** The cluster's incarnation ID, for which the revisions are valid. See `Client.incarnation`. */
   readonly incarnation: string | undefined;
+  /**
+   * Whether the store may have changes that the watch has not received: it is not created yet, its
+   * member has no leader or does not respond, it is catching up after that, or it has ended.
+   */
+  readonly isStale: boolean;
   /** Ends the watch, and any loop over it, without an error. */
   cancel(): void;
 }
@@ -116,8 +156,7 @@ interface Queued {
 }
 
 interface Reader {
-  resolve(result: IteratorResult<WatchBatch, undefined>): void;
-  reject(error: unknown): void;
+  resolve(result: IteratorResult<WatchBatch, undefined> | Promise<never>): void;
 }
 
 const DONE = { value: undefined, done: true } as const;
@@ -128,6 +167,9 @@ export class Subscription implements Watch {
   /** The watch ID on the current stream; 0 = none. */
   watchId: WatchId = 0;
   isParked = false;
+  isStale = true;
+  /** The revision of the last event that was delivered or queued. */
+  lastEventRevision = 0;
   /** Whether the server has accepted the watch at least once. */
   isEstablished = false;
   /** How often a new token was tried since the server last accepted the watch. */
@@ -139,6 +181,9 @@ export class Subscription implements Watch {
   readonly #overlap: FollowOptions["overlap"];
   readonly #strip: number;
   readonly #signal: AbortSignal | undefined;
+  readonly #onStaleChange: FollowOptions["onStaleChange"];
+  /** While the watch catches up: the store's revision when it resumed, and polls without events. */
+  #backlog: { readonly revision: number; quietPolls: number } | undefined = undefined;
   /** Events below this revision were already delivered or queued, or predate the watch. */
   #eventsFrom: number;
   #resolveCreated: (header: ResponseHeader) => void = () => undefined;
@@ -151,7 +196,7 @@ export class Subscription implements Watch {
   /** Set when the watch has ended. `error` is undefined if the reader cancelled it. */
   #end: { readonly error: ClientError | undefined } | undefined = undefined;
 
-  constructor(host: WatchHost, key: Bytes, options: FollowOptions, namespace: Key) {
+  constructor(host: WatchHost, key: Buffer, options: FollowOptions, namespace: Key) {
     this.#host = host;
     this.resetDetector = new ResetDetector(options.incarnation);
     this.#create = {
@@ -164,6 +209,7 @@ export class Subscription implements Watch {
     };
     this.#wantsProgress = options.progressNotify ?? false;
     this.#overlap = options.overlap;
+    this.#onStaleChange = options.onStaleChange;
     this.#strip = namespace.length;
     this.nextRevision = options.startRevision ?? 0;
     this.#eventsFrom = this.nextRevision;
@@ -181,6 +227,10 @@ export class Subscription implements Watch {
     return this.#end !== undefined;
   }
 
+  get isCatchingUp(): boolean {
+    return this.#backlog !== undefined;
+  }
+
   get incarnation(): string | undefined {
     return this.resetDetector.incarnation;
   }
@@ -196,7 +246,7 @@ export class Subscription implements Watch {
    * first key, so any user who may create the watch may also make this read.
    */
   get probe(): RangeRequest {
-    return { ...rangeRequestOf("", { countOnly: true }, ""), key: this.#create.key };
+    return { ...rangeRequestOf(Buffer.alloc(0), { countOnly: true }, ""), key: this.#create.key };
   }
 
   /** Returns the request that starts or resumes the watch, and drops buffered fragments. */
@@ -208,7 +258,7 @@ export class Subscription implements Watch {
   }
 
   handleEvent(): void {
-    this.fail(new ClientError(Code.CANCELLED, "context canceled"));
+    this.abort(cancelled());
   }
 
   /* Called by the stream */
@@ -219,6 +269,35 @@ export class Subscription implements Watch {
     this.resetDetector.advance(header.revision);
     if (this.nextRevision === 0) this.#resumeAfter(header.revision);
     this.#resolveCreated(header);
+    if (this.isStale) this.#backlog = { revision: header.revision, quietPolls: 0 };
+    this.#checkBacklog();
+  }
+
+  /** Records that the server has stopped sending this watch's events. */
+  interrupted(): void {
+    this.#backlog = undefined;
+    this.#setStale(true);
+  }
+
+  /** Counts a poll of a server whose progress notifications cannot show that nothing is left. */
+  polled(): void {
+    if (this.#backlog !== undefined) this.#backlog.quietPolls += 1;
+    this.#checkBacklog();
+  }
+
+  #checkBacklog(): void {
+    if (this.#backlog === undefined) return;
+    const { revision, quietPolls } = this.#backlog;
+    if (this.nextRevision <= revision && quietPolls < CATCH_UP_QUIET_POLLS) return;
+    this.#backlog = undefined;
+    this.#setStale(false);
+  }
+
+  #setStale(isStale: boolean): void {
+    if (this.isStale === isStale || this.isOver) return;
+    this.isStale = isStale;
+    // Deferred, so that an exception in the callback cannot end the stream.
+    queueMicrotask(() => this.isOver || this.#onStaleChange?.(isStale));
   }
 
   #resumeAfter(revision: number): void {
@@ -243,6 +322,8 @@ export class Subscription implements Watch {
       this.#deliver(header, this.#wholeRevisions());
     }
     if (response.events.length === 0) this.progress(header);
+    else if (this.#backlog !== undefined) this.#backlog.quietPolls = 0;
+    this.#checkBacklog();
   }
 
   /** The number of buffered events that belong to complete revisions. */
@@ -257,7 +338,8 @@ export class Subscription implements Watch {
     const bytes = this.#fragmentBytes;
     this.#fragments = this.#fragments.slice(count);
     this.#fragmentBytes = 0;
-    this.#resumeAfter((events.at(-1) as WatchEvent).kv.modRevision);
+    this.lastEventRevision = (events.at(-1) as WatchEvent).kv.modRevision;
+    this.#resumeAfter(this.lastEventRevision);
     this.#push({ kind: "events", header, events }, bytes);
   }
 
@@ -271,6 +353,7 @@ export class Subscription implements Watch {
   advance(header: ResponseHeader): void {
     this.resetDetector.advance(header.revision);
     this.nextRevision = Math.max(this.nextRevision, header.revision + 1);
+    this.#checkBacklog();
   }
 
   /**
@@ -301,13 +384,27 @@ export class Subscription implements Watch {
     this.#finish({ error });
   }
 
+  /** Ends the watch. The reader gets `error` at once, and none of the queued batches. */
+  abort(error: ClientError): void {
+    this.#dropQueue();
+    this.#finish({ error });
+    this.#end = { error };
+  }
+
+  #dropQueue(): void {
+    this.#queue = [];
+    this.#queuedBytes = 0;
+  }
+
   #finish(end: { readonly error: ClientError | undefined }): void {
     if (this.#end !== undefined) return;
     this.#end = end;
+    this.isStale = true;
+    this.#backlog = undefined;
     offAbort(this.#signal, this);
     this.#forgetFragments();
     this.#host.remove(this);
-    this.#rejectCreated(end.error ?? new ClientError(Code.CANCELLED, "context canceled"));
+    this.#rejectCreated(end.error ?? cancelled());
     const readers = this.#readers;
     this.#readers = [];
     for (const reader of readers) this.#notifyEnd(reader, end);
@@ -320,17 +417,19 @@ export class Subscription implements Watch {
 
   #notifyEnd(reader: Reader, { error }: { readonly error: ClientError | undefined }): void {
     if (error === undefined) reader.resolve(DONE);
-    else reader.reject(error);
+    else reader.resolve(rejectWithCaller(error));
   }
 
   /* Called by the reader */
 
   next(): Promise<IteratorResult<WatchBatch, undefined>> {
-    return new Promise((resolve, reject) => {
+    return new Promise((resolve) => {
+      // A watch that has failed no longer listens to its signal, but may still have batches.
+      if (this.#queue.length > 0 && this.#signal?.aborted === true) this.handleEvent();
       const queued = this.#queue.shift();
       if (queued === undefined) {
-        if (this.#end === undefined) this.#readers.push({ resolve, reject });
-        else this.#notifyEnd({ resolve, reject }, this.#end);
+        if (this.#end === undefined) this.#readers.push({ resolve });
+        else this.#notifyEnd({ resolve }, this.#end);
         return;
       }
       this.#queuedBytes -= queued.bytes;
@@ -340,8 +439,7 @@ export class Subscription implements Watch {
   }
 
   cancel(): void {
-    this.#queue = [];
-    this.#queuedBytes = 0;
+    this.#dropQueue();
     this.#finish({ error: undefined });
   }
 

@@ -6,7 +6,6 @@ export { bootClock } from "./system/boot-clock.ts";
 export { systemClock } from "./system/clock.ts";
 export { connect, type ConnectOptions } from "./net/connect.ts";
 export { systemEntropy } from "./system/entropy.ts";
-export { emitWarning } from "./logging/print.ts";
 export { NameLookup } from "./net/name-lookup.ts";
 export { bypassesProxy } from "./net/no-proxy.ts";
 export { IS_LINUX } from "#native";

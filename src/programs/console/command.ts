@@ -104,7 +104,11 @@ async function optionsOf(flags: Flags, io: CliIo): Promise<ConsoleOptions> {
     tls: cert === "" ? undefined : { cert: readPem(cert), key: readPem(key) },
     clusterTls: tls,
     connect: (user) =>
-      openClient(flags, io, { tls, userAgent: "holdfast-console", ...(user && { user }) }),
+      openClient(flags, io, {
+        tls,
+        userAgent: "holdfast-console",
+        ...(user && { user, token: undefined }),
+      }),
   };
 }
 

@@ -18,7 +18,7 @@ import {
   type Settled,
   type Switchover,
 } from "#client/guard";
-import { type CallOptions, ClientError, compare, op, type TxnResponse } from "#client";
+import { type WriteOptions, ClientError, compare, op, type TxnResponse } from "#client";
 import { Code } from "#errors";
 import { sleepUntil } from "./sleep.ts";
 
@@ -171,7 +171,7 @@ export class Switcher {
   }
 
   /** Repeats a request through leader changes and lost connections. */
-  async #persist<T>(request: (call: CallOptions) => Promise<T>): Promise<T> {
+  async #persist<T>(request: (call: WriteOptions) => Promise<T>): Promise<T> {
     const { clock } = this.#runtime;
     const giveUpAtMs = Math.min(this.#deadlineMs, clock.monotonicMs() + UNREACHABLE_MS);
     for (let attempt = 1; ; attempt += 1) {

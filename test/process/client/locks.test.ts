@@ -4,6 +4,7 @@ import { type TestContext, test } from "node:test";
 import { Client } from "../../../src/clients/client/client.ts";
 import { deadlineExceeded, isRefusal } from "../../../src/clients/client/error.ts";
 import type { Session } from "../../../src/clients/client/session.ts";
+import { Store } from "../../../src/clients/client/store.ts";
 import type { TxnParts } from "../../../src/clients/client/txn.ts";
 import type { UnaryOptions } from "../../../src/clients/client/unary-call.ts";
 import { connectionPair, type PairedConnection } from "#fakes";
@@ -44,7 +45,7 @@ async function open(t: TestContext) {
         if (isApplied) await commit(txn);
         throw deadlineExceeded();
       };
-      t.mock.method(client.kv, "commit", timeOut, { times: 1 });
+      t.mock.method(Store.prototype, "commit", timeOut, { times: 1 });
       return () => end(commit(late ?? assert.fail("no transaction was delayed")));
     },
   };

@@ -7,6 +7,8 @@ import { after, before, describe, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   type Client,
+  CompactedError,
+  compare,
   connect,
   type Hold,
   isRefusal,
@@ -16,6 +18,7 @@ import {
   op,
   OutcomeUnknownError,
 } from "#client";
+import { Store } from "../../../src/clients/client/store.ts";
 import {
   etcdctl,
   hasEtcd,
@@ -58,7 +61,7 @@ async function clientsOf(t: TestContext, server: Server) {
     };
     return client.kv.update(key, change, more);
   };
-  return { proxy, client, other, pair, read, shows, append };
+  return { proxy, client, other, pair, read, shows, append, namespace: options.namespace };
 }
 
 type Open = (t: TestContext) => ReturnType<typeof clientsOf>;
@@ -78,7 +81,7 @@ function updates(open: Open): void {
     assert.equal((await client.kv.update("k", () => null)).value, undefined);
     await assert.rejects(
       client.kv.update("k", () => 1 as unknown as NewValue),
-      /of type number/,
+      /not the number 1/,
     );
     await assert.rejects(
       client.kv.update(["k", "l"], () => ["x"]),
@@ -137,7 +140,10 @@ function updates(open: Open): void {
 
   test("update: arguments that the types forbid → an error that names them, and no write", async (t) => {
     const { client, pair } = await open(t);
-    await assert.rejects(client.kv.increment("k", 1, { ttlSeconds: 5 } as never), /no ttlSeconds/);
+    await assert.rejects(
+      client.kv.increment("k", 1, { ttlSeconds: 5 } as never),
+      /no option "ttlSeconds"/,
+    );
     await assert.rejects(client.kv.increment("k", "1" as never), /not the string "1"/);
     await assert.rejects(client.kv.increment(undefined as never), /bytes, not undefined/);
     await assert.rejects(client.kv.put("k", "", { ttlSeconds: "5" as never }), /the string "5"/);
@@ -276,12 +282,16 @@ function bursts(open: Open): void {
     const { client, other, shows } = await open(t);
     await other.kv.put("n", "0");
     const control = new AbortController();
-    const commit = client.kv.commit.bind(client.kv);
-    t.mock.method(client.kv, "commit", async (...given: Parameters<typeof commit>) => {
-      const response = await commit(...given);
-      if (given[0].compare.length > 0) control.abort();
-      return response;
-    });
+    const { commit } = Store.prototype;
+    t.mock.method(
+      Store.prototype,
+      "commit",
+      async function (this: Store, ...given: Parameters<typeof commit>) {
+        const response = await commit.apply(this, given);
+        if (given[0].compare.length > 0) control.abort();
+        return response;
+      },
+    );
     const aborted = assert.rejects(client.kv.increment("n", 1, control), OutcomeUnknownError);
     assert.equal(await client.kv.increment("n"), 2);
     await aborted;
@@ -337,10 +347,12 @@ function expiry(open: Open): void {
 
   test("put with a TTL: a lost response → unknown, and the key keeps its lease", async (t) => {
     const { client, proxy, shows, pair } = await open(t);
-    const grant = client.lease.grant.bind(client.lease);
-    t.mock.method(client.lease, "grant", (...given: Parameters<typeof grant>) =>
-      grant(...given).finally(() => proxy.stop("responses")),
-    );
+    const { put } = Store.prototype;
+    const unanswered = function (this: Store, ...given: Parameters<typeof put>) {
+      proxy.stop("responses");
+      return put.apply(this, given);
+    };
+    t.mock.method(Store.prototype, "put", unanswered, { times: 1 });
     const done = assert.rejects(client.kv.put("k", "v", { ttlSeconds: 600 }), OutcomeUnknownError);
     await shows("k", "v");
     proxy.cut();
@@ -531,6 +543,135 @@ function maps(open: Open): void {
   });
 }
 
+function reads(open: Open): void {
+  test("pages: keys change between two pages → all show one revision, until it is compacted", async (t) => {
+    const { client, other } = await open(t);
+    const keys = ["p/1", "p/2", "p/3", "p/4", "p/5"];
+    for (const key of [...keys, "p0"]) await other.kv.put(key, "old");
+    const seen: string[][] = [];
+    const revisions = new Set<number>();
+    for await (const { header, kvs } of client.kv.pages("p/", { pageSize: 2 })) {
+      seen.push(kvs.map(({ key, value }) => `${key}=${value}`));
+      revisions.add(header.revision);
+      await other.kv.put("p/5", "new");
+    }
+    assert.deepEqual(
+      seen.flat(),
+      keys.map((key) => `${key}=old`),
+    );
+    assert.deepEqual([seen.length, revisions.size], [3, 1]);
+    assert.equal((await Array.fromAsync(client.kv.pages("none/"))).length, 1);
+    const pages = client.kv.pages("", { pageSize: 5 });
+    await pages.next();
+    await other.kv.compact((await other.kv.put("p/5", "newer")).header.revision);
+    await assert.rejects(pages.next(), CompactedError);
+  });
+
+  test("isStale: the member goes silent → set, and cleared only with the missed changes", async (t) => {
+    const { other, proxy, namespace } = await open(t);
+    const keepalive = { timeMs: 100, timeoutMs: 400 };
+    using client = connect({ endpoints: proxy.address, namespace, keepalive });
+    const told: string[] = [];
+    const onStaleChange = (isStale: boolean): void => void told.push(`${isStale} ${map.size}`);
+    using map = await client.liveMap("m/", { onStaleChange });
+    const idle = client.watch("idle");
+    await idle.created;
+    assert.deepEqual([map.isStale, idle.isStale], [false, false]);
+    proxy.isRefusing = true;
+    proxy.stop("responses");
+    await poll("both to be stale", () => map.isStale && idle.isStale);
+    for (const key of ["m/a", "m/b", "other"]) await other.kv.put(key, "v");
+    proxy.isRefusing = false;
+    await poll("both to be current", () => !map.isStale && !idle.isStale);
+    assert.deepEqual(told.slice(0, 2), ["true 0", "false 2"]);
+  });
+
+  test("liveMap: a key that is not UTF-8 is found by its bytes, and one outside the prefix is refused", async (t) => {
+    const { client } = await open(t);
+    const key = Buffer.from("m/\xc8", "latin1");
+    await client.kv.put(key, "v");
+    using map = await client.liveMap("m/");
+    const [name = ""] = map.keys();
+    assert.deepEqual([map.has(key), map.has(name), map.has("m/other")], [true, true, false]);
+    await assert.rejects(client.kv.put(name, "w"), TypeError);
+    assert.throws(() => map.get("other"), /must start with the map's prefix/);
+  });
+
+  test("ClientError: its stack has the function that made the call", async (t) => {
+    const { client } = await open(t);
+    const calls = [
+      () => client.kv.get("k", { revision: 2 ** 40 }),
+      () => client.watch("k", { signal: AbortSignal.timeout(1) }).next(),
+      () => client.withLock("l", () => client.withLock("l", () => 0, { timeoutMs: 50 })),
+    ];
+    async function makeTheCall(call: () => Promise<unknown>): Promise<void> {
+      await call();
+    }
+    for (const call of calls) await assert.rejects(makeTheCall(call), { stack: /makeTheCall/ });
+  });
+}
+
+function fences(open: Open): void {
+  test("fence: each kind of write happens while the lock is held, and is refused afterwards", async (t) => {
+    const { client, read } = await open(t);
+    const { kv } = client;
+    const lock = await client.lock("l", await client.session());
+    const { fence } = lock;
+    const txn = kv
+      .txn()
+      .if(compare.version("k", "=", 0))
+      .orElse(op.put("k", "5"));
+    const writes = [
+      async () => (await kv.put("k", "1", { fence })).header.memberId > 0n,
+      async () =>
+        String((await kv.put("k", "2", { fence, ttlSeconds: 600, prevKv: true })).prevKv?.value),
+      async () => (await txn.commit({ fence })).succeeded,
+      () => kv.increment("k", 1, { fence }),
+      async () => String((await kv.update("k", (old) => `${old}!`, { fence })).value),
+      async () => (await kv.delete("k", { fence })).deleted,
+    ];
+    const results = [];
+    for (const write of writes) results.push(await write());
+    assert.deepEqual(results, [true, "1", false, 6, "6!", 1]);
+    await kv.put("k", "0");
+    await lock.unlock();
+    for (const write of writes) await assert.rejects(write(), LockLostError);
+    assert.equal(await read("k"), "0");
+  });
+
+  test("fence: refuses a leader that has not heard of its loss → lead campaigns again", async (t) => {
+    const { client, other, read } = await open(t);
+    const errors: unknown[] = [];
+    const work = async ({ fence }: Hold): Promise<void> => {
+      if (errors.length > 0) return;
+      // The leader deletes its own key, and writes again before its watch can tell it.
+      await Promise.all([client.kv.delete(fence.key), client.kv.put("k", "late", { fence })]);
+      await other.kv.delete("k");
+      await client.kv.put("k", "late", { fence });
+    };
+    await client.election("e").lead("v", work, { onError: (error) => errors.push(error) });
+    assert.ok(errors[0] instanceof LockLostError);
+    assert.equal(await read("k"), undefined);
+  });
+
+  test("register: the key returns after its lease has expired in an outage, and goes at close", async (t) => {
+    const { client, proxy, read, shows } = await open(t);
+    const errors: unknown[] = [];
+    const onError = (error: unknown): void => void errors.push(error);
+    const registration = await client.register("r", "v", { ttlSeconds: 1, onError });
+    assert.equal(await read("r"), "v");
+    proxy.isRefusing = true;
+    proxy.cut();
+    await poll("the expiry", async () => (await read("r")) === undefined);
+    assert.deepEqual([registration.isRegistered, errors.length > 0], [false, true]);
+    proxy.isRefusing = false;
+    await shows("r", "v");
+    await poll("the registration to know", () => registration.isRegistered);
+    await registration.close();
+    assert.equal(await read("r"), undefined);
+  });
+}
+
 const CLOSING = `
 const { connect } = await import(process.argv[1]);
 const { setTimeout: sleep } = await import("node:timers/promises");
@@ -558,7 +699,8 @@ for (const kind of ["holdfast", "etcd"] as const satisfies Kind[]) {
       server = await start(kind, { dataDirectory, flags: FLAGS });
     });
     after(() => server?.dispose());
-    for (const group of [updates, bursts, expiry, holds, maps]) group((t) => clientsOf(t, server));
+    for (const group of [updates, bursts, expiry, holds, maps, reads, fences])
+      group((t) => clientsOf(t, server));
 
     test("close: ends every pattern, and the process exits", async () => {
       const library = join(ROOT, "src", "clients", "client", "index.ts");

@@ -205,7 +205,8 @@ export class Application {
       return ca ? { ca, cert: readFileSync("app/cert.pem"), key: readFileSync("app/key.pem") } : {};
     };
     const user = { name: "app", password: "app" };
-    return connect({ endpoints: NOWHERE, user, tls: { credentials } });
+    // The client outlives the move to TLS, so like etcdctl it must accept both schemes.
+    return connect({ endpoints: NOWHERE, user, tls: { credentials }, likeEtcdctl: true });
   }
 
   #connect(host: number): Connection {

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { op } from "#client";
 import { Prng } from "#base";
 import { SwitchError, Switcher } from "../../../src/programs/guard/switchover.ts";
 import { randomRuns } from "../../support/harness/long-suite.ts";
@@ -154,7 +155,7 @@ class Scenario {
   }
 
   #storedValue(): number {
-    const success = [{ kind: "get", key: KEY, get: {} }] as const;
+    const success = [op.get(KEY)];
     const [read] = this.#store.commit({ compare: [], success, failure: [] }, 0).responses;
     return Number(read?.kind === "range" ? read.range.kvs[0]?.value.toString() : undefined);
   }

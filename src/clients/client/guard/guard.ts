@@ -1,8 +1,9 @@
 /** `client.guard`: configuration that a program may act on only while it is provably fresh. */
 import type { Timer } from "#io";
 import { checkedOnRead, offAbort, onAbort } from "../abort.ts";
-import { shareAcrossCopies } from "../error.ts";
-import { GUARD, GUARD_CONDITION } from "../option-rules.ts";
+import { listOf, oneOf, optionsReader, reader, readFlag, readText } from "../arguments.ts";
+import { deadlineExceeded, shareAcrossCopies } from "../error.ts";
+import { WAIT } from "../option-rules.ts";
 import { sameValues, validateConditions } from "./conditions.ts";
 import { GuardMonitor } from "./monitor.ts";
 import { REGISTRY_PREFIX_DEFAULT } from "./registry.ts";
@@ -57,7 +58,32 @@ export interface GuardOptions {
   readonly registryPrefix?: string | undefined;
   /** Cancels opening the guard. */
   readonly signal?: AbortSignal | undefined;
+  /** Limits opening the guard, which includes the wait for its lock. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
 }
+
+const readNumber = reader<number>("a number", (given) => typeof given === "number");
+const readOptions = optionsReader<GuardOptions>({
+  key: readText,
+  prefix: readFlag,
+  equals: readText,
+  conditions: listOf(
+    optionsReader<GuardCondition>({
+      key: readText,
+      field: readText,
+      equals: readText,
+      notEquals: readText,
+    }),
+  ),
+  maxStaleMs: readNumber,
+  method: oneOf("quorum", "heartbeat"),
+  graceMs: readNumber,
+  onChange: oneOf("abort", "update"),
+  lock: readText,
+  name: readText,
+  registryPrefix: readText,
+  ...WAIT,
+});
 
 /** Tells the program that its guarded work must stop, or cannot begin. */
 export class GuardError extends Error {
@@ -117,20 +143,25 @@ export class Guard {
   /** @internal Use `Client.guard`. The guard is in `active` until it is closed. */
   static async open(
     runtime: GuardRuntime,
-    options: GuardOptions,
+    given: GuardOptions,
     active: Set<Guard>,
     namespace: string,
   ): Promise<Guard> {
+    const options = readOptions(given, "client.guard");
     const guard = new Guard(runtime, monitorOptionsOf(options, namespace), active, namespace);
     const close = (): void => void guard.close();
     if (options.signal?.aborted === true) close();
     onAbort(options.signal, close);
+    const { timeoutMs } = options;
+    const expire = (): void => guard.#opened.reject(deadlineExceeded("the guard to open"));
+    const timer = timeoutMs === undefined ? undefined : runtime.timers.after(timeoutMs, expire);
     try {
       return await guard.#opened.promise;
     } catch (error) {
       await guard.close();
       throw error;
     } finally {
+      timer?.cancel();
       offAbort(options.signal, close);
     }
   }
@@ -239,8 +270,6 @@ export class Guard {
 }
 
 function monitorOptionsOf(options: GuardOptions, namespace: string): MonitorOptions {
-  GUARD.check(options);
-  for (const condition of options.conditions ?? []) GUARD_CONDITION.check(condition);
   const { key, equals, method = "quorum", onChange = "abort" } = options;
   const { maxStaleMs = MAX_STALE_MS_DEFAULT, graceMs = GRACE_MS_DEFAULT } = options;
   const isPrefix = options.prefix === true;
@@ -250,12 +279,6 @@ function monitorOptionsOf(options: GuardOptions, namespace: string): MonitorOpti
   }
   if (!Number.isFinite(graceMs) || graceMs < 0) {
     throw new RangeError("graceMs must be finite and not negative");
-  }
-  if (method !== "quorum" && method !== "heartbeat") {
-    throw new TypeError('method must be "quorum" or "heartbeat"');
-  }
-  if (onChange !== "abort" && onChange !== "update") {
-    throw new TypeError('onChange must be "abort" or "update"');
   }
   const whole = (part: string | undefined) => (part === undefined ? undefined : namespace + part);
   const conditions = (options.conditions ?? []).map((one) => ({ ...one, key: whole(one.key) }));

@@ -7,19 +7,12 @@ import type { Key } from "#base";
 import { waitAtMost } from "#io";
 import { isRefusal } from "../error.ts";
 import { isTransient } from "../error-table.ts";
-import { checkTimeout, keyOf, shown } from "../kv-messages.ts";
-import { PUT } from "../option-rules.ts";
 import { CLEANUP_MS_MAX, REVOKE_RETRY_MS_MAX, TIMEOUT_MS_DEFAULT } from "../limits.ts";
 import { METHODS } from "../methods.ts";
-import type { Bytes, CallOptions, PutOptions, PutResponse } from "../types.ts";
+import type { CallOptions, PutOptions, PutResponse } from "../types.ts";
 import type { UnaryOptions } from "../unary-call.ts";
 import { type PatternContext, scopeOf } from "./context.ts";
 import { OutcomeUnknownError, write } from "./outcome.ts";
-
-export function checkTtl(ttlSeconds: number): void {
-  if (Number.isSafeInteger(ttlSeconds) && ttlSeconds > 0) return;
-  throw new TypeError(`ttlSeconds must be a positive integer, not ${shown(ttlSeconds)}`);
-}
 
 /**
  * Hashes a key for use in its lease's ID: FNV-1a, cut to 31 bits and never 0. Clients of all
@@ -35,23 +28,19 @@ export function tagOf(key: Key): bigint {
 
 export async function putExpiring(
   context: PatternContext,
-  key: Bytes,
+  key: Buffer,
+  value: Buffer,
   { ttlSeconds = 0, ...options }: PutOptions,
-  put: (options: PutOptions) => Promise<PutResponse>,
 ): Promise<PutResponse> {
-  PUT.check(options);
-  checkTtl(ttlSeconds);
-  checkTimeout(options.timeoutMs);
-  if ((options.lease ?? 0n) !== 0n || options.ignoreLease === true) {
-    throw new TypeError("ttlSeconds, lease and ignoreLease exclude each other: give one of them");
-  }
   const { clock, options: settings } = context.core;
   const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? settings.timeoutMs);
-  const tag = tagOf(context.namespace + keyOf(key));
+  const tag = tagOf(context.namespace + key.toString("latin1"));
   const lease = await grant(context, tag, ttlSeconds, options);
   const send = async (prevKv: boolean): Promise<PutResponse> => {
     const timeoutMs = deadlineMs - clock.monotonicMs();
-    const sent = await write({ ...options, timeoutMs }, (call) => put({ ...call, lease, prevKv }));
+    const sent = await write({ ...options, timeoutMs }, (call) =>
+      context.store.put(key, value, { ...call, lease, prevKv }),
+    );
     return sent.response;
   };
   let response: PutResponse;
@@ -82,7 +71,7 @@ async function grant(
   let attempts = 0;
   const call: UnaryOptions = { ...options, isRepeatable: true, onSent: () => (attempts += 1) };
   try {
-    await context.lease.grant(ttlSeconds, { ...call, id });
+    await context.core.unary(METHODS.leaseGrant, { ttlSeconds, id }, call);
   } catch (error) {
     if (!isRefusal(error, "LeaseExist")) throw error;
     if (attempts === 1) return await grant(context, tag, ttlSeconds, options);

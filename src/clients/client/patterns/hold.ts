@@ -3,20 +3,19 @@ import { assert } from "#base";
 import { Code } from "#errors";
 import { waitAtMost } from "#io";
 import { checkedOnRead, offAbort, onAbort, untilAborted } from "../abort.ts";
+import { optionsReader, readFlag, readFunction, readPositive } from "../arguments.ts";
 import { Contender } from "../contender.ts";
-import { ClientError, isRefusal, shareAcrossCopies } from "../error.ts";
+import { ClientError, isRefusal } from "../error.ts";
 import { isTransient } from "../error-table.ts";
 import { ClusterResetError } from "../cluster-reset.ts";
 import { leftMsOf, type LeaseKeeper, tickMsFor } from "../keep-alive.ts";
-import { valueOf } from "../kv-messages.ts";
 import { CLEANUP_MS_MAX, HOLD_MARGIN_TICKS, HOLD_TTL_SECONDS_DEFAULT } from "../limits.ts";
-import { LEAD, WITH_LOCK } from "../option-rules.ts";
+import { LockLostError } from "../lock-lost.ts";
+import { WAIT } from "../option-rules.ts";
 import { Session } from "../session.ts";
-import { type Compare, compare } from "../txn.ts";
-import type { Bytes, KeyValue } from "../types.ts";
+import type { Compare, KeyValue } from "../types.ts";
 import type { RecipeClient } from "../recipe-client.ts";
-import { scopeOf } from "./context.ts";
-import { checkTtl } from "./expiring-put.ts";
+import { FINISHED, scopeOf, within } from "./context.ts";
 import { OutcomeUnknownError } from "./outcome.ts";
 
 /** The argument of a function that runs under {@link Client.withLock} or {@link Election.lead}. */
@@ -29,7 +28,7 @@ export interface Hold {
   readonly signal: AbortSignal;
   /** The fencing token, which is greater than that of every earlier holder. */
   readonly token: number;
-  /** A condition for transactions, which is true only while this holder has the lock. */
+  /** A condition that is true only while this holder has the lock, for the `fence` option. */
   readonly fence: Compare;
 }
 
@@ -37,6 +36,8 @@ export interface Hold {
 export interface WithLockOptions {
   /** Ends the wait with "context canceled". It has no effect once the lock is held. */
   readonly signal?: AbortSignal | undefined;
+  /** Limits the wait for the lock, but not the work. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
   /** How long the lock outlasts a holder that has died or is cut off. Default 15. */
   readonly ttlSeconds?: number | undefined;
   /** Does not wait: rejects with the error `Locked` if the lock is taken. */
@@ -47,40 +48,31 @@ export interface WithLockOptions {
 export interface LeadOptions {
   /** Ends the candidacy. A leader's signal is aborted, and it resigns when its function ends. */
   readonly signal?: AbortSignal | undefined;
+  /** Rejects if a wait to be elected, or elected again, takes this long. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
   /** How long the leadership outlasts a leader that has died or is cut off. Default 15. */
   readonly ttlSeconds?: number | undefined;
   /** Called after each failed campaign and lost leadership, before the next campaign. */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
-/** A lock or a leadership may have passed to another client. `cause` says why. */
-export class LockLostError extends ClientError {
-  override readonly name = "LockLostError";
-  /** Why the lock or leadership was lost. */
-  override readonly cause: Error;
-
-  /** Creates the error for the lock or election `name`. */
-  constructor(name: Bytes, cause: Error) {
-    super(Code.ABORTED, `"${String(valueOf(name))}" is no longer held: ${cause.message}`);
-    this.cause = cause;
-  }
-}
-
-shareAcrossCopies(LockLostError, "LockLostError");
+const HOLD = { ...WAIT, ttlSeconds: readPositive };
+export const readWithLockOptions = optionsReader<WithLockOptions>({ ...HOLD, tryOnly: readFlag });
+export const readLeadOptions = optionsReader<LeadOptions>({ ...HOLD, onError: readFunction });
 
 type Work<T> = (hold: Hold) => T | Promise<T>;
 
 /** One acquisition of a lock or leadership, with its lease and key, from queuing to release. */
 class Tenure {
   readonly #context: RecipeClient;
-  readonly #name: Bytes;
+  readonly #name: Buffer;
   readonly #keeper: LeaseKeeper;
   readonly #contender: Contender;
   readonly #control = new AbortController();
   #isOver = false;
   loss: LockLostError | undefined = undefined;
 
-  private constructor(context: RecipeClient, name: Bytes, keeper: LeaseKeeper) {
+  private constructor(context: RecipeClient, name: Buffer, keeper: LeaseKeeper) {
     this.#context = context;
     this.#name = name;
     this.#keeper = keeper;
@@ -94,14 +86,14 @@ class Tenure {
    */
   static async acquire(
     context: RecipeClient,
-    name: Bytes,
-    value: Bytes | undefined,
+    name: Buffer,
+    value: Buffer | undefined,
     options: WithLockOptions & { readonly signal: AbortSignal },
     onError?: (error: unknown) => void,
   ): Promise<Tenure | undefined> {
-    const { signal, ttlSeconds = HOLD_TTL_SECONDS_DEFAULT } = options;
-    checkTtl(ttlSeconds);
-    const keeper = await context.lease.grantKept(ttlSeconds, { signal, isRepeatable: true });
+    const { signal, timeoutMs, ttlSeconds = HOLD_TTL_SECONDS_DEFAULT } = options;
+    const grant = { signal, timeoutMs, isRepeatable: true };
+    const keeper = await context.lease.grantKept(ttlSeconds, grant);
     const tenure = new Tenure(context, name, keeper);
     try {
       // On abort, do not wait for a write in flight: revoking the lease undoes or prevents it.
@@ -110,7 +102,7 @@ class Tenure {
       if (tenure.loss !== undefined) throw tenure.loss;
       return tenure;
     } catch (error) {
-      await tenure.#release();
+      await tenure.release();
       const isLost = error instanceof LockLostError || isRefusal(error, "SessionExpired");
       const mayPass = isTransient(context.core.meaningOf(error).remedy);
       if (!isLost && !mayPass && !(error instanceof ClusterResetError)) throw error;
@@ -123,7 +115,7 @@ class Tenure {
    * Runs `work`, then releases the lock. `stop` aborts the work's signal without reporting a loss.
    */
   async run<T>(work: Work<T>, stop?: AbortSignal): Promise<T> {
-    const { key, revision } = this.#contender;
+    const { fence, revision } = this.#contender;
     assert(revision > 0 && !this.#isOver, "a function was run without its lock");
     const { lost } = this.#keeper;
     const ticker = this.#context.core.timers.every(tickMsFor(this.#keeper), () => this.#check());
@@ -138,9 +130,10 @@ class Tenure {
       stop?.throwIfAborted();
       const signal = checkedOnRead(this.#control.signal, () => this.#check());
       signal.throwIfAborted();
-      const fence = compare.createRevision(key, "=", revision);
       return await work({ signal, token: revision, fence });
     } catch (error) {
+      const refusal = error instanceof OutcomeUnknownError ? error.cause : error;
+      if (refusal instanceof LockLostError && refusal.fence === fence) this.#lose(refusal.cause);
       // If the work failed only because the lost lock aborted its signal, throw the loss itself.
       // Node.js functions wrap the abort reason in an AbortError, and client calls report
       // CANCELLED.
@@ -151,7 +144,7 @@ class Tenure {
       ticker.cancel();
       offAbort(stop, onStop);
       this.#check();
-      await this.#release();
+      await this.release();
     }
   }
 
@@ -174,7 +167,7 @@ class Tenure {
    * until the cluster responds. Relying on expiry would block the queue for a full TTL after an
    * outage, because the server then restarts every TTL.
    */
-  async #release(): Promise<void> {
+  async release(): Promise<void> {
     this.#isOver = true;
     this.#control.abort(new LockLostError(this.#name, new Error("it was released")));
     const revoked = this.#contender.session.close({ isRepeatable: true, timeoutMs: Infinity });
@@ -187,10 +180,10 @@ class Tenure {
  * Throws if a key in the queue has no lease. Such a key is ordinary data, not a contender, and
  * would block the queue forever.
  */
-function refuseData(name: Bytes, { key, lease }: KeyValue): void {
+function refuseData(name: Buffer, { key, lease }: KeyValue): void {
   if (lease !== 0n) return;
   const problem =
-    `cannot acquire "${String(valueOf(name))}": ` +
+    `cannot acquire "${String(name)}": ` +
     `the key "${String(key)}" is under its name and never expires`;
   throw new ClientError(
     Code.INVALID_ARGUMENT,
@@ -198,63 +191,71 @@ function refuseData(name: Bytes, { key, lease }: KeyValue): void {
   );
 }
 
+/** Queues until the lock is held. With `onError`, only a refusal ends the attempts. */
+function acquire(
+  context: RecipeClient,
+  name: Buffer,
+  value: Buffer | undefined,
+  options: WithLockOptions,
+  onError?: (error: unknown) => void,
+): Promise<Tenure> {
+  const { core } = context;
+  const wait = async (signal: AbortSignal): Promise<Tenure> => {
+    const backoff = core.backoff();
+    for (; ; await backoff.take(signal)) {
+      signal.throwIfAborted();
+      try {
+        const tenure = await Tenure.acquire(context, name, value, { ...options, signal }, onError);
+        if (tenure !== undefined) return tenure;
+      } catch (error) {
+        const isFinal = signal.aborted || core.meaningOf(error).remedy === "stop";
+        if (isFinal || onError === undefined) throw error;
+        onError(error);
+      }
+    }
+  };
+  const awaited = `the ${value === undefined ? "lock" : "election"} "${String(name)}"`;
+  return within(core, options, awaited, wait, (late) => late.release());
+}
+
 export async function withLock<T>(
   context: RecipeClient,
-  name: Bytes,
+  name: Buffer,
   work: Work<T>,
   options: WithLockOptions,
 ): Promise<T> {
-  WITH_LOCK.check(options);
-  const { core } = context;
-  const scope = scopeOf(core, options.signal);
-  const { signal } = scope;
-  const backoff = core.backoff();
-  try {
-    for (; ; await backoff.take(signal)) {
-      signal.throwIfAborted();
-      const tenure = await Tenure.acquire(context, name, undefined, { ...options, signal });
-      if (tenure === undefined) continue;
-      const result = await tenure.run(work);
-      if (tenure.loss !== undefined) throw tenure.loss;
-      return result;
-    }
-  } finally {
-    scope.abort();
-  }
+  const tenure = await acquire(context, name, undefined, options);
+  const result = await tenure.run(work);
+  if (tenure.loss !== undefined) throw tenure.loss;
+  return result;
 }
 
 export async function lead(
   context: RecipeClient,
-  name: Bytes,
-  value: Bytes,
+  name: Buffer,
+  value: Buffer,
   work: Work<unknown>,
-  options: LeadOptions,
+  { onError = () => undefined, ...options }: LeadOptions,
 ): Promise<void> {
-  LEAD.check(options);
-  const { ttlSeconds, onError } = options;
   const { core } = context;
   const scope = scopeOf(core, options.signal);
   const { signal } = scope;
-  const backoff = core.backoff();
   try {
-    for (; !signal.aborted; await backoff.take(signal)) {
+    for (; !signal.aborted; await core.backoff().take(signal)) {
       let tenure: Tenure | undefined;
       try {
-        tenure = await Tenure.acquire(context, name, value, { ttlSeconds, signal }, onError);
-        if (tenure === undefined) continue;
-        backoff.reset();
+        tenure = await acquire(context, name, value, { ...options, signal }, onError);
         await tenure.run(work, signal);
         if (tenure.loss === undefined) return;
         throw tenure.loss;
       } catch (error) {
         if (signal.aborted && (tenure === undefined || isAbort(error))) return;
-        const isRefused = core.meaningOf(error).remedy === "stop";
-        if (tenure === undefined ? isRefused : tenure.loss === undefined) throw error;
-        onError?.(error);
+        if (tenure?.loss === undefined) throw error;
+        onError(error);
       }
     }
   } finally {
-    scope.abort();
+    scope.abort(FINISHED);
   }
 }
 

@@ -8,17 +8,17 @@ import { sleep, type Timer } from "#io";
 import { offAbort, onAbort, untilAborted } from "../abort.ts";
 import type { Core } from "../core.ts";
 import { cancelled, deadlineExceeded } from "../error.ts";
-import { keyOf, shown } from "../kv-messages.ts";
 import { INCREMENTS_MERGED_MAX } from "../limits.ts";
-import type { Bytes, UpdateOptions } from "../types.ts";
+import type { UpdateOptions } from "../types.ts";
 import { scopeOf } from "./context.ts";
 import { failureOf } from "./outcome.ts";
 import type { Turn } from "./turns.ts";
-import { checkOptions, conflicted, type Run, timedOutInQueue, type Updater } from "./update.ts";
+import { conflicted, type Run, timedOutInQueue, type Updater } from "./update.ts";
 
 /** The options that must be equal for increments to share a transaction. */
 const SHARED_OPTIONS = [
   "lease",
+  "fence",
   "isRepeatable",
   "endpoint",
   "preferNearest",
@@ -53,13 +53,7 @@ export class Counters {
     this.#updater = updater;
   }
 
-  add(given: Bytes, amount: number, options: UpdateOptions): Promise<number> {
-    const key = keyOf(given);
-    checkOptions(options);
-    if (!Number.isSafeInteger(amount)) {
-      const problem = `the amount must be a safe integer, not ${shown(amount)}`;
-      throw new TypeError(`cannot add to "${String(Buffer.from(key, "latin1"))}": ${problem}`);
-    }
+  add(key: Key, amount: number, options: UpdateOptions): Promise<number> {
     if (options.signal?.aborted === true) throw cancelled();
     const waiting = this.#waiting.get(key);
     if (waiting?.admits(options) === true) return waiting.add(amount, options);

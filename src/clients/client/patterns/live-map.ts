@@ -2,31 +2,40 @@
  * An in-memory copy of the keys under a prefix. A watch keeps it up to date, and the keys are
  * listed again if the watch ends.
  */
-import { assert, endOfPrefix } from "#base";
-import { isRevisionGone, ResetDetector } from "../cluster-reset.ts";
-import { keyOf } from "../kv-messages.ts";
-import { LIST_PAGE_KEYS } from "../limits.ts";
-import type { Bytes, KeySpan, ResponseHeader } from "../types.ts";
+import { assert } from "#base";
+import { borrowBytes, optionsReader, readFunction } from "../arguments.ts";
+import { isRevisionGone } from "../cluster-reset.ts";
+import { FIRST_WATCH_MS_MAX } from "../limits.ts";
 import { WAIT } from "../option-rules.ts";
-import type { RecipeClient } from "../recipe-client.ts";
-import { scopeOf, watchAfter } from "./context.ts";
+import type { Bytes, WaitOptions } from "../types.ts";
+import { type PatternContext, scopeOf, watchAfter, within } from "./context.ts";
+import { type Page, pagesOf } from "./pages.ts";
 
 /** Options of {@link Client.liveMap}. */
 export interface LiveMapOptions {
   /** Closes the map. During the first listing, it fails the call with "context canceled". */
   readonly signal?: AbortSignal | undefined;
+  /** Limits the first listing. By default each of its pages gets the client's `timeoutMs`. */
+  readonly timeoutMs?: number | undefined;
+  /** Called when {@link LiveMap.isStale} changes, until the map is closed. */
+  readonly onStaleChange?: ((isStale: boolean) => void) | undefined;
 }
 
-interface Listing {
+export const readLiveMapOptions = optionsReader<LiveMapOptions>({
+  ...WAIT,
+  onStaleChange: readFunction,
+});
+
+interface Listing extends Omit<Page, "kvs"> {
   readonly values: Map<string, Buffer>;
-  readonly header: ResponseHeader;
-  readonly incarnation: string | undefined;
 }
 
 /** The state of one `for await` loop over a live map. */
 interface Reader {
-  /** Maps each key changed since the loop's last iteration to whether it existed at that time. */
+  /** Maps each key changed since the last iteration to whether the loop may believe it to exist. */
   readonly changed: Map<string, boolean>;
+  /** The keys of the last iteration. The loop may look them up at any time before the next. */
+  inHand: ReadonlySet<string>;
   isDue: boolean;
   wake: (() => void) | undefined;
 }
@@ -36,32 +45,37 @@ interface Reader {
  * one revision. It is read like a Map, and `for await` follows its changes.
  */
 export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<ReadonlySet<string>> {
-  readonly #context: RecipeClient;
+  readonly #context: PatternContext;
   readonly #prefix: Buffer;
   readonly #scope: AbortController;
   readonly #values = new Map<string, Buffer>();
   readonly #readers = new Set<Reader>();
+  readonly #onStaleChange: LiveMapOptions["onStaleChange"];
   #revision = 0;
+  #isStale = false;
   #error: Error | undefined = undefined;
 
-  private constructor(context: RecipeClient, prefix: Bytes, { signal }: LiveMapOptions) {
+  private constructor(context: PatternContext, prefix: Buffer, options: LiveMapOptions) {
     this.#context = context;
-    this.#prefix = Buffer.from(keyOf(prefix), "latin1");
-    this.#scope = scopeOf(context.core, signal);
+    this.#prefix = prefix;
+    this.#onStaleChange = options.onStaleChange;
+    this.#scope = scopeOf(context.core, options.signal);
     this.#scope.signal.addEventListener("abort", () => this.#notify());
   }
 
   /** @internal Use `Client.liveMap`. */
   static async open(
-    context: RecipeClient,
-    prefix: Bytes,
+    context: PatternContext,
+    prefix: Buffer,
     options: LiveMapOptions,
   ): Promise<LiveMap> {
-    WAIT.check(options);
     const map = new LiveMap(context, prefix, options);
     try {
-      map.#scope.signal.throwIfAborted();
-      void map.#follow(map.#replace(await map.#list()));
+      const list = (signal: AbortSignal) => map.#list({ signal, timeoutMs: options.timeoutMs });
+      const awaited = `the keys under "${String(prefix)}"`;
+      void map.#follow(
+        map.#replace(await within(context.core, options, awaited, list, () => undefined)),
+      );
       return map;
     } catch (error) {
       map.close();
@@ -76,10 +90,18 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
 
   /**
    * The error that keeps the map from listing or watching its keys. It is cleared when a retry
-   * succeeds. A lost connection alone does not set it.
+   * succeeds. A lost connection alone does not set it, but sets `isStale`.
    */
   get error(): Error | undefined {
     return this.#error;
+  }
+
+  /**
+   * Whether the contents may be out of date: the map's member has no leader or does not respond,
+   * the map is catching up after that, it has an `error`, or it is closed.
+   */
+  get isStale(): boolean {
+    return this.#isStale || this.#scope.signal.aborted;
   }
 
   /** The number of keys. */
@@ -87,14 +109,26 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
     return this.#values.size;
   }
 
-  /** Returns a key's value, or undefined if the key is missing. `key` includes the prefix. */
-  get(key: string): Buffer | undefined {
-    return this.#values.get(key);
+  /**
+   * Returns a key's value, or undefined if the key is missing. Throws TypeError if `key` does not
+   * start with the prefix, since the map knows nothing about such a key.
+   */
+  get(key: Bytes): Buffer | undefined {
+    const value = this.#values.get(key as string);
+    // A string that is not well-formed is the map's name for a key that is not UTF-8.
+    if (value !== undefined || (typeof key === "string" && !key.isWellFormed())) return value;
+    const bytes = borrowBytes(key, "the key");
+    if (bytes.subarray(0, this.#prefix.length).equals(this.#prefix)) {
+      return this.#values.get(textOf(bytes));
+    }
+    throw new TypeError(
+      `the key "${String(bytes)}" must start with the map's prefix, "${String(this.#prefix)}"`,
+    );
   }
 
-  /** Returns whether a key exists. `key` includes the prefix. */
-  has(key: string): boolean {
-    return this.#values.has(key);
+  /** Returns whether a key exists. Throws like `get`. */
+  has(key: Bytes): boolean {
+    return this.get(key) !== undefined;
   }
 
   /** Iterates over the keys, which include the prefix. They are not sorted. */
@@ -124,15 +158,15 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
    */
   async *[Symbol.asyncIterator](): AsyncGenerator<ReadonlySet<string>, void, void> {
     const changed = new Map([...this.keys()].map((key) => [key, false]));
-    const reader: Reader = { changed, isDue: true, wake: undefined };
+    const reader: Reader = { changed, inHand: new Set(), isDue: true, wake: undefined };
     this.#readers.add(reader);
     try {
       while (!this.#scope.signal.aborted) {
         if (reader.isDue) {
-          const keys = new Set(changed.keys());
+          reader.inHand = new Set(changed.keys());
           changed.clear();
           reader.isDue = false;
-          yield keys;
+          yield reader.inHand;
         } else await new Promise<void>((resolve) => (reader.wake = resolve));
       }
     } finally {
@@ -154,28 +188,19 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
    * Reads all keys under the prefix in pages, at one revision. Starts over if a compaction or
    * restore removes that revision.
    */
-  async #list(): Promise<Listing> {
-    const { core, kv } = this.#context;
-    const { signal } = this.#scope;
-    const end = this.#prefix.length === 0 ? "\0" : endOfPrefix(keyOf(this.#prefix));
-    const span: KeySpan = { rangeEnd: Buffer.from(end, "latin1") };
-    const options = { ...span, limit: LIST_PAGE_KEYS, withIncarnation: true, signal };
+  async #list(wait: WaitOptions): Promise<Listing> {
+    const { core, store } = this.#context;
     const backoff = core.backoff();
-    for (; ; await backoff.take(signal)) {
+    for (; ; await backoff.take(wait.signal)) {
       try {
-        let page = await kv.get(this.#prefix, options);
-        const { header, incarnation } = page;
-        const resetDetector = new ResetDetector();
         const values = new Map<string, Buffer>();
-        for (;;) {
-          const reset = resetDetector.checkIdentity(page.header, page.incarnation);
-          if (reset !== undefined) throw reset;
-          for (const { key, value } of page.kvs) values.set(textOf(key), Buffer.from(value));
-          const last = page.kvs.at(-1);
-          if (!page.more || last === undefined) return { values, header, incarnation };
-          const from = Buffer.concat([last.key, Buffer.of(0)]);
-          page = await kv.get(from, { ...options, revision: header.revision });
+        let listing: Listing | undefined;
+        for await (const { kvs, ...read } of pagesOf(store, this.#prefix, wait)) {
+          for (const { key, value } of kvs) values.set(textOf(key), Buffer.from(value));
+          listing ??= { ...read, values };
         }
+        assert(listing !== undefined, "a listing had no page");
+        return listing;
       } catch (error) {
         if (!isRevisionGone(error)) throw error;
       }
@@ -189,24 +214,43 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
     let listed: typeof first | undefined = first;
     for (; !signal.aborted; await backoff.take(signal)) {
       try {
-        const read = listed ?? this.#replace(await this.#list());
-        const watch = watchAfter(this.#context, this.#prefix, read, { prefix: true, signal });
-        await watch.created;
-        this.#report(undefined);
-        for await (const { events } of watch) {
-          if (signal.aborted) return;
-          backoff.reset();
-          for (const { type, kv } of events) {
-            this.#set(textOf(kv.key), type === "put" ? Buffer.from(kv.value) : undefined);
-            assert(kv.modRevision >= this.#revision, "a live map got an event from its past");
-            this.#revision = kv.modRevision;
-          }
-          this.#notify();
-        }
+        const read = listed ?? this.#replace(await this.#list({ signal }));
+        await this.#watch(read, () => backoff.reset());
       } catch (error) {
+        this.#setStale(true);
         if (!signal.aborted && !isRevisionGone(error)) this.#report(error as Error);
       }
       listed = undefined;
+    }
+  }
+
+  async #watch(read: Omit<Listing, "values">, onEvents: () => void): Promise<void> {
+    const { signal } = this.#scope;
+    // The map is current only once it has applied all that its watch has received.
+    const checkStale = (): void => {
+      if (watch.isStale) this.#setStale(true);
+      else if (this.#revision >= watch.lastEventRevision) this.#setStale(false);
+    };
+    const options = { prefix: true, signal, onStaleChange: checkStale };
+    const watch = watchAfter(this.#context, this.#prefix, read, options);
+    const timer = this.#context.core.timers.after(FIRST_WATCH_MS_MAX, checkStale);
+    try {
+      await watch.created;
+      this.#report(undefined);
+      for await (const { events } of watch) {
+        if (signal.aborted) return;
+        onEvents();
+        for (const { type, kv } of events) {
+          this.#set(textOf(kv.key), type === "put" ? Buffer.from(kv.value) : undefined);
+          assert(kv.modRevision >= this.#revision, "a live map got an event from its past");
+          this.#revision = kv.modRevision;
+        }
+        this.#notify();
+        if (this.#isStale) checkStale();
+      }
+    } finally {
+      timer.cancel();
+      watch.cancel();
     }
   }
 
@@ -221,8 +265,8 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
   }
 
   #set(key: string, value: Buffer | undefined): void {
-    for (const { changed } of this.#readers) {
-      const existed = changed.get(key) ?? this.#values.has(key);
+    for (const { changed, inHand } of this.#readers) {
+      const existed = changed.get(key) ?? (this.#values.has(key) || inHand.has(key));
       // Do not report a key that was created and deleted between two iterations of the reader's
       // loop. Otherwise `changed` could grow without limit for a slow reader.
       if (value === undefined && !existed) changed.delete(key);
@@ -230,6 +274,13 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
     }
     if (value === undefined) this.#values.delete(key);
     else this.#values.set(key, value);
+  }
+
+  #setStale(isStale: boolean): void {
+    if (this.#isStale === isStale) return;
+    this.#isStale = isStale;
+    // Deferred, so that an exception in the callback cannot stop the map.
+    queueMicrotask(() => this.#scope.signal.aborted || this.#onStaleChange?.(isStale));
   }
 
   #report(error: Error | undefined): void {

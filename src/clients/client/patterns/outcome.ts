@@ -35,9 +35,9 @@ export function failureOf(error: unknown, mayBeApplied: boolean): unknown {
  * A write that fails with `NoSpace` may already have been applied, but cannot be applied later. For
  * that error, `isUnchanged` is called to check whether the write took effect.
  */
-export async function write<R>(
-  options: UnaryOptions,
-  send: (options: UnaryOptions) => Promise<R>,
+export async function write<O extends UnaryOptions, R>(
+  options: O,
+  send: (options: O) => Promise<R>,
   isUnchanged?: () => Promise<boolean>,
 ): Promise<{ response: R; wasRepeated: boolean }> {
   let unanswered = 0;

@@ -10,28 +10,15 @@
 import { Code } from "#errors";
 import { backoffMs, sleep } from "#io";
 import { untilAborted } from "../abort.ts";
+import { readBytes } from "../arguments.ts";
 import { ClientError, deadlineExceeded } from "../error.ts";
-import { checkTimeout, keyOf, valueOf } from "../kv-messages.ts";
-import { UPDATE } from "../option-rules.ts";
 import { CONFLICT_MS_MAX, CONFLICT_MS_MIN } from "../limits.ts";
+import type { Store } from "../store.ts";
 import { compare, type Op, op, type TxnParts } from "../txn.ts";
-import type {
-  Bytes,
-  CallOptions,
-  IncarnationOptions,
-  KeyValue,
-  NewValue,
-  PutOptions,
-  TxnResponse,
-  UpdateOptions,
-} from "../types.ts";
-import { type PatternContext, scopeOf } from "./context.ts";
+import type { CallOptions, KeyValue, NewValue, TxnResponse, UpdateOptions } from "../types.ts";
+import { FINISHED, type PatternContext, scopeOf } from "./context.ts";
 import { failureOf, OutcomeUnknownError, write } from "./outcome.ts";
 import { Turns } from "./turns.ts";
-
-interface Committer {
-  commit(parts: TxnParts, options: IncarnationOptions): Promise<TxnResponse>;
-}
 
 type Values = (Buffer | undefined)[];
 export type UpdateFunction = (values: Values) => unknown;
@@ -59,25 +46,23 @@ export interface Run extends UpdateOptions {
 export class Updater {
   readonly turns: Turns;
   readonly #context: PatternContext;
-  readonly #kv: Committer;
+  readonly #store: Store;
 
-  constructor(context: PatternContext, kv: Committer) {
+  constructor(context: PatternContext) {
     this.#context = context;
-    this.#kv = kv;
+    this.#store = context.store;
     this.turns = new Turns(context.core.timers);
   }
 
-  async update(given: readonly Bytes[], change: UpdateFunction, options: UpdateOptions) {
-    const names = given.map(keyOf);
+  async update(keys: Buffer[], change: UpdateFunction, options: UpdateOptions) {
+    const names = keys.map((key) => key.toString("latin1"));
     if (names.length === 0 || new Set(names).size < names.length) {
       throw new TypeError("update needs at least one key, and each key only once");
     }
-    checkOptions(options);
     const { core } = this.#context;
     const { clock, timers } = core;
     const timeoutMs = options.timeoutMs ?? core.options.timeoutMs;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
-    const keys = names.map((name) => Buffer.from(name, "latin1"));
     const turn = this.turns.take(names);
     const scope = scopeOf(core, options.signal);
     const timer = timers.after(timeoutMs, () => scope.abort(timedOutInQueue(keys)));
@@ -99,14 +84,14 @@ export class Updater {
     } finally {
       timer.cancel();
       turn.end();
-      scope.abort();
+      scope.abort(FINISHED);
     }
   }
 
   /** Reads, calls `change` and writes, once. Resolves to undefined after a conflict. */
   async attempt(keys: Buffer[], change: UpdateFunction, run: Run) {
     const reads = { compare: [], success: keys.map((key) => op.get(key)), failure: [] };
-    const read = await this.#kv.commit(reads, {
+    const read = await this.#store.commit(reads, {
       ...run,
       isRepeatable: true,
       withIncarnation: true,
@@ -141,7 +126,7 @@ export class Updater {
     try {
       const { response, wasRepeated } = await write(
         options,
-        (call) => this.#kv.commit(txn, call),
+        (call) => this.#store.commit(txn, call),
         () => this.#isUnchanged(steps, read, options),
       );
       if (response.succeeded) return response.header.revision;
@@ -162,7 +147,7 @@ export class Updater {
     const success = steps.map(({ key }) => op.get(key, { keysOnly: true }));
     const reads = { compare: [], success, failure: [] };
     const [again] = await Promise.allSettled([
-      this.#kv.commit(reads, { ...options, isRepeatable: true }),
+      this.#store.commit(reads, { ...options, isRepeatable: true }),
     ]);
     if (again.status === "rejected") return false;
     const now = pairsOf(again.value);
@@ -182,7 +167,7 @@ export class Updater {
     const anchor = steps.find(isAnchor);
     if (anchor === undefined) return "unknown";
     const failure = steps.map(({ key }) => op.get(key, { keysOnly: true }));
-    const copy = await this.#kv.commit({ ...txn, failure }, { ...options, isRepeatable: true });
+    const copy = await this.#store.commit({ ...txn, failure }, { ...options, isRepeatable: true });
     if (copy.succeeded) return copy.header.revision;
     const now = pairsOf(copy);
     const changed = steps.filter(
@@ -222,13 +207,6 @@ function isAnchor({ before, after }: Step): boolean {
   return before !== undefined && after !== undefined;
 }
 
-export function checkOptions(options: UpdateOptions): void {
-  UPDATE.check(options);
-  checkTimeout(options.timeoutMs);
-  if ((options as PutOptions).ttlSeconds === undefined) return;
-  throw new TypeError("an update takes no ttlSeconds: give it a lease, or put the key with a TTL");
-}
-
 export function timedOutInQueue(keys: Buffer[]): ClientError {
   return timedOut(Code.DEADLINE_EXCEEDED, keys, "behind this client's earlier updates");
 }
@@ -257,13 +235,7 @@ function stepsOf(keys: Buffer[], pairs: (KeyValue | undefined)[], changed: unkno
     const before = pairs[at];
     if (value === undefined) return { key, before, after: undefined };
     if (value === null) return { key, before, after: before === undefined ? undefined : null };
-    if (typeof value !== "string" && !(value instanceof Uint8Array)) {
-      const kinds = "a string, bytes, null or undefined";
-      throw new TypeError(
-        `the new value of "${String(key)}" is of type ${typeof value}, not ${kinds}`,
-      );
-    }
-    return { key, before, after: Buffer.from(valueOf(value)) };
+    return { key, before, after: readBytes(value, `the new value of "${String(key)}"`) };
   });
 }
 

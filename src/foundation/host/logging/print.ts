@@ -39,8 +39,3 @@ export function printAll(descriptor: number, text: string): void {
 }
 
 const NEVER = new Int32Array(new SharedArrayBuffer(4));
-
-/** Warns from library code, which has no logger. Node.js prints it unless warnings are disabled. */
-export function emitWarning(text: string): void {
-  process.emitWarning(text, "HoldfastWarning");
-}

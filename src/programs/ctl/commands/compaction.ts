@@ -1,4 +1,5 @@
 /** The `compaction` command, which discards the history before a revision (CT-11). */
+import { METHODS } from "#client";
 import { badArgs, parseInt64, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 
@@ -30,7 +31,8 @@ export const compaction: Command = {
     // Listing the alarms needs a quorum, so a cluster that is down still fails the command soon.
     if (isLong) await client.maintenance.alarms("none", { timeoutMs: context.timeoutMs });
     const timeoutMs = isLong ? PHYSICAL_TIMEOUT_MS : context.timeoutMs;
-    await client.kv.compact(Number(revision), { physical, timeoutMs });
+    // Not `kv.compact`, so that a negative revision gets the server's error, as with etcdctl.
+    await client.unary(METHODS.compact, { revision: Number(revision), physical }, { timeoutMs });
     context.out(`compacted revision ${revision}\n`);
   },
 };

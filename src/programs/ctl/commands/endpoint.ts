@@ -114,7 +114,7 @@ export const endpointHashKv: Command = {
   ],
   flags: [CLUSTER_FLAG, countFlag("rev", 0, "maximum revision to hash (default: the latest)")],
   run: async (context, _, flags) => {
-    const revision = flags.count("rev");
+    const revision = Math.max(0, flags.count("rev"));
     const { found, failure } = await queryAll(context, await endpointsOf(context, flags), {
       what: "hash",
       ask: async (client, endpoint, options) => {

@@ -119,7 +119,7 @@ export function getRequest(
     serializable,
     sortOrder,
     sortTarget,
-    limit: flags.count("limit"),
+    limit: Math.max(0, flags.count("limit")),
     revision: Math.max(0, flags.count("rev")),
     keysOnly: flags.on("keys-only"),
     countOnly: flags.on("count-only"),

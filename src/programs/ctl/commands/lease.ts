@@ -33,7 +33,9 @@ export const leaseGrant: Command = {
     );
     const { lease } = await context.client();
     const { timeoutMs } = context;
-    const answer = await withErrorPrefix("failed to grant lease", lease.grant(ttl, { timeoutMs }));
+    // The server raises any lower TTL to its minimum.
+    const granted = lease.grant(Math.max(ttl, 1), { timeoutMs });
+    const answer = await withErrorPrefix("failed to grant lease", granted);
     context.print(printGrant(answer, context));
   },
 };

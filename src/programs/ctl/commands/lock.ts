@@ -37,7 +37,7 @@ export const lock: Command = {
       throw badArgs("lock takes a lock name argument and an optional command to execute");
     }
     const client = await context.client();
-    const ttlSeconds = flags.count("ttl");
+    const ttlSeconds = Math.max(flags.count("ttl"), 1);
     const session = await client.session({ ttlSeconds, timeoutMs: context.timeoutMs });
     const interrupt = new AbortController();
     context.io.onInterrupt(() => interrupt.abort());

@@ -1,6 +1,5 @@
 /** `make-mirror` (CT-28): copies keys to another cluster, then replicates their changes. */
 import { type Client, connect, type KeyValue, op, type Op, type WatchEvent } from "#client";
-import { prefixEnd } from "../auth/print.ts";
 import {
   badArgs,
   CliError,
@@ -147,25 +146,18 @@ export class Mirror {
 
   /** Copies all keys as of one revision, and returns that revision. */
   async copyAll(signal: AbortSignal): Promise<number> {
-    const { source, rename } = this.#options;
-    const prefix = Buffer.from(this.#options.prefix);
-    // Read only within the prefix, since the user may have no access outside it.
-    const span = prefix.length === 0 ? { fromKey: true } : { rangeEnd: prefixEnd(prefix) };
-    const options = { ...span, signal, limit: PAGE_PAIRS };
-    let page = await source.kv.get(prefix, options);
-    const { revision } = page.header;
-    for (;;) {
+    const { source, prefix, rename } = this.#options;
+    let revision = 0;
+    for await (const page of source.kv.pages(prefix, { signal, pageSize: PAGE_PAIRS })) {
+      revision = page.header.revision;
       for (const part of byBytes(page.kvs)) {
         await this.#send(
           part.map((kv) => op.put(rename(kv.key), kv.value)),
           signal,
         );
       }
-      const last = page.kvs.at(-1)?.key;
-      if (!page.more || last === undefined) return revision;
-      const next = Buffer.concat([last, Buffer.from([0])]);
-      page = await source.kv.get(next, { ...options, revision });
     }
+    return revision;
   }
 
   /** Replicates changes from `startRevision` until `signal` is aborted or a call fails. */

@@ -117,7 +117,9 @@ function connectToService(flags: Flags): Client {
     const isTls = files || insecureSkipVerify || !flags["discovery-insecure-transport"];
     return connect({
       endpoints: flags["discovery-endpoints"],
-      tls: isTls ? { ...files, insecureSkipVerify } : undefined,
+      tls: isTls
+        ? { ...files, ...(insecureSkipVerify && { ca: undefined, insecureSkipVerify }) }
+        : undefined,
       user: userOf(flags),
       timeoutMs: flags["discovery-request-timeout"] || undefined,
       connectTimeoutMs: flags["discovery-dial-timeout"] || undefined,

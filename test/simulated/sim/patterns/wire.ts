@@ -4,12 +4,12 @@
  * request long after its client has given up.
  */
 import type { Prng } from "#base";
-import type { ClientSeams } from "#client";
 import { Code } from "#errors";
 import { fakeLogger, type SimulatedProcess } from "#fakes";
 import { GrpcServer, type Method } from "#grpc";
 import type { Connection, ConnectionEvents } from "#io";
 import { decodeLeaseGrantRequest } from "#wire";
+import type { ClientSeams } from "../../../../src/clients/client/client.ts";
 import type { SimulatedCluster } from "../../cluster/harness.ts";
 import type { ClusterMember, ClusterNode } from "../../cluster/node.ts";
 import { RpcCaller } from "../../cluster/rpc-caller.ts";
