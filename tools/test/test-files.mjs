@@ -40,7 +40,7 @@ export const ALSO_QUICK = [
 ];
 /** These run on simulated time or on none, so a lack of CPU time cannot fail them. */
 const SIMULATIONS =
-  /^test\/simulated\/(sim|cluster|explore)\/|[./](sim|simulation|prop|fuzz|codecs\.contract)\.test\.ts$/;
+  /^test\/simulated\/(sim|client|cluster|explore)\/|[./](sim|simulation|prop|fuzz|codecs\.contract)\.test\.ts$/;
 /** `assertStopsGracefully` is the one helper that reads IS_IDLE. */
 const CHECKS_TIME = /\b(IS_IDLE|assertStopsGracefully)\b/;
 

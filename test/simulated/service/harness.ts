@@ -82,6 +82,8 @@ export interface ServiceOptions {
   readonly settings?: Partial<MemberSettings>;
   readonly logger?: Logger;
   readonly txnOpsMax?: number;
+  /** Seeds the member's entropy, and with it the cluster's incarnation ID. */
+  readonly seed?: number;
   readonly processMemory?: ProcessMemory;
 }
 
@@ -97,11 +99,12 @@ export class Service {
   server!: GrpcServer;
   #ends!: [PairedConnection, PairedConnection];
   readonly #options: ServiceOptions;
-  readonly #entropy = new Prng(7);
+  readonly #entropy: Prng;
   readonly #faults = new Prng(11);
 
   private constructor(options: ServiceOptions) {
     this.#options = options;
+    this.#entropy = new Prng(options.seed ?? 7);
     this.backend = new MemoryBackend({ storage: this.storage });
   }
 
