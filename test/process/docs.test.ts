@@ -100,7 +100,7 @@ test("docs: the reference lists every option of startMember, and all that it ret
     return body.match(/(?<=^ {2}(?:readonly )?)\w+(?=[?:(])/gm) ?? assert.fail(`no ${name}`);
   };
   const fields = [
-    ...fieldsOf("embed.ts", "StartMemberOptions"),
+    ...fieldsOf("embed-settings.ts", "StartMemberOptions"),
     ...fieldsOf("embed.ts", "EmbeddedMember extends RunningMember"),
     ...fieldsOf("startup/start-member.ts", "RunningMember"),
   ];

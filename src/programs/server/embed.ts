@@ -1,26 +1,21 @@
+import { isTlsUrl } from "#base";
 import type { Client, ClientOptions } from "#client";
-import { type Logger, SILENT_LOGGER } from "#io";
-import { isValue, type Settings } from "./config/command-line.ts";
-import { ConfigError } from "./config/config-error.ts";
-import { FLAG_BY_NAME } from "./config/flag-table.ts";
-import { resolveConfig } from "./config/server-config.ts";
-import { runMember } from "./startup/running-member.ts";
+import { holdingTimers, systemTimers } from "#host";
+import { SILENT_LOGGER, waitAtMost } from "#io";
+import { findingText } from "#runbook";
+import { checkBackupFlags } from "./config/backup-checks.ts";
+import { embeddedConfigOf, readStartOptions, type StartMemberOptions } from "./embed-settings.ts";
+import { type DiagnosedMember, runMember } from "./startup/running-member.ts";
 import type { RunningMember } from "./startup/start-member.ts";
 
-/** The options of an embedded member. Only `dataDirectory` is required. */
-export interface StartMemberOptions {
-  /** Created if missing. Only one process can use it at a time. */
-  readonly dataDirectory: string;
-  /** Defaults to a free port on 127.0.0.1. Port 0 selects a free port. */
-  readonly listenClientUrls?: readonly string[];
-  /** Default: the URLs that are listened on. */
-  readonly advertiseClientUrls?: readonly string[];
-  readonly name?: string;
-  /** Any other option by its flag's name: `{ "quota-backend-bytes": 1e9, "auto-tls": true }`. */
-  readonly flags?: Readonly<Record<string, string | number | boolean>>;
-  /** Default: nothing is logged. */
-  readonly logger?: Logger;
-}
+/**
+ * How long a failed start waits until the directory is free, since opening the data cannot be
+ * interrupted. If exceeded: it rejects, and the member is closed as soon as it has opened.
+ */
+const GIVE_UP_MS_MAX = 10_000;
+const FAULT_POLL_MS = 1_000;
+/** How many polls a member may spend on repairing itself. If exceeded: it has failed. */
+const REPAIR_POLLS_MAX = 30;
 
 /** A member in this process. `await using` closes it at the end of the block. */
 export interface EmbeddedMember extends RunningMember {
@@ -35,56 +30,89 @@ export interface EmbeddedMember extends RunningMember {
  * installs no signal handlers, never exits, and reads no ETCD_* variables or configuration file.
  */
 export async function startEmbedded(options: StartMemberOptions): Promise<EmbeddedMember> {
-  const settings = settingsOf(options);
-  const { config, warnings } = resolveConfig(settings);
-  const logger = options.logger ?? SILENT_LOGGER;
+  const read = readStartOptions(options, "startMember");
+  const { signal, timeoutMs = Number.POSITIVE_INFINITY, logger = SILENT_LOGGER } = read;
+  const { config, warnings } = embeddedConfigOf(read);
+  signal?.throwIfAborted();
   for (const warning of warnings) logger.warn(warning);
-  const advertiseClientUrls = options.advertiseClientUrls;
-  // A single member needs no peer port, so none is opened unless the flag is given.
-  const listenPeerUrls = settings.has("listen-peer-urls") ? config.listenPeerUrls : [];
-  const member = await runMember({ ...config, advertiseClientUrls, listenPeerUrls }, logger);
-  const failure = await Promise.race([member.serving, member.failed]);
-  if (failure === undefined) return withClients(member);
-  await member.close();
-  throw failure;
+  const givenUp = Promise.withResolvers<never>();
+  const abort = (): void => givenUp.reject(signal?.reason);
+  signal?.addEventListener("abort", abort);
+  const timer = holdingTimers.after(Math.max(0, timeoutMs), () => {
+    const advice = "check that a quorum of its cluster runs, or pass a logger to see why";
+    givenUp.reject(new Error(`the member did not serve within ${timeoutMs} ms; ${advice}`));
+  });
+  const starting = checkBackupFlags(config.flags)
+    .then(() => runMember(config, logger))
+    .then(asGuest);
+  const serving = starting.then(async (member) => {
+    const failure = await Promise.race([member.serving, member.failed]);
+    if (failure !== undefined) throw failure;
+    return member;
+  });
+  try {
+    return await Promise.race([serving, givenUp.promise]);
+  } catch (error) {
+    const closed = Promise.allSettled([starting.then((member) => member.close())]);
+    await waitAtMost(holdingTimers, GIVE_UP_MS_MAX, closed);
+    throw error;
+  } finally {
+    timer.cancel();
+    signal?.removeEventListener("abort", abort);
+  }
 }
 
-function withClients(member: RunningMember): EmbeddedMember {
-  const closeMember = member.close;
+function asGuest(member: DiagnosedMember): EmbeddedMember {
   const clients: Client[] = [];
+  const stuck = Promise.withResolvers<Error>();
+  // The server stays up with such a fault, so that `holdfast health` can report it to an operator.
+  let polls = 0;
+  const poll = systemTimers.every(FAULT_POLL_MS, () => {
+    const fault = member.faults().find(({ isBlocking }) => isBlocking);
+    polls = fault === undefined ? 0 : polls + 1;
+    if (fault?.state === "data-directory-lost" || (fault && polls > REPAIR_POLLS_MAX)) {
+      stuck.resolve(new Error(findingText(fault)));
+    }
+  });
   let closed: Promise<void> | undefined;
   const close = (): Promise<void> => {
+    poll.cancel();
     for (const client of clients.splice(0)) client.close();
-    return (closed ??= closeMember());
+    return (closed ??= member.close());
   };
   const connect: EmbeddedMember["connect"] = async (options) => {
+    if (typeof (options ?? {}) !== "object" || (options && "endpoints" in options)) {
+      throw new TypeError("member.connect takes the options of a client, without endpoints");
+    }
     // Loaded only now, so that a program without a client does not pay for the library.
     const library = await import("#client");
     if (closed !== undefined) throw new Error("cannot connect to a member that has been closed");
-    const client = library.connect({ ...options, endpoints: member.clientUrls });
+    const endpoints = member.clientUrls.filter((url) => !options?.tls || isTlsUrl(url));
+    const client = library.connect({
+      ...options,
+      endpoints: endpoints.length > 0 ? endpoints : member.clientUrls,
+    });
     clients.push(client);
     return client;
   };
-  // Add the methods to `member` itself. A copy would freeze the values of its getters, which change
-  // when the member restarts.
-  return Object.assign(member, { connect, close, [Symbol.asyncDispose]: close });
-}
-
-function settingsOf(options: StartMemberOptions): Settings {
-  // Ignore the container's memory limit: the embedding program decides how to divide its memory.
-  const settings: Settings = new Map([["memory-limit", "off"]]);
-  for (const [name, value] of Object.entries(options.flags ?? {})) {
-    const flag = FLAG_BY_NAME.get(name);
-    if (flag === undefined) throw new ConfigError(`flags: --${name} is not a known flag`);
-    const text = String(value);
-    if (!isValue(flag, text)) throw new ConfigError(`flags: invalid value "${text}" for --${name}`);
-    settings.set(name, text);
-  }
-  const scheme = settings.get("cluster-secret-file") ? "https" : "http";
-  const listen = options.listenClientUrls ?? [`${scheme}://127.0.0.1:0`];
-  settings.set("data-dir", options.dataDirectory);
-  settings.set("listen-client-urls", listen.join(","));
-  settings.set("advertise-client-urls", (options.advertiseClientUrls ?? listen).join(","));
-  if (options.name !== undefined) settings.set("name", options.name);
-  return settings;
+  // These are getters, since the values change when the member restarts.
+  return {
+    get clientUrls() {
+      return member.clientUrls;
+    },
+    get metricsUrls() {
+      return member.metricsUrls;
+    },
+    get memberId() {
+      return member.memberId;
+    },
+    get clusterId() {
+      return member.clusterId;
+    },
+    serving: member.serving,
+    failed: Promise.race([member.failed, stuck.promise]),
+    connect,
+    close,
+    [Symbol.asyncDispose]: close,
+  };
 }

@@ -1,2 +1,3 @@
-export { type EmbeddedMember, startEmbedded, type StartMemberOptions } from "./embed.ts";
+export { type EmbeddedMember, startEmbedded } from "./embed.ts";
+export type { StartMemberOptions } from "./embed-settings.ts";
 export type { RunningMember } from "./startup/start-member.ts";

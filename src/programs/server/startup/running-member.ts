@@ -4,6 +4,7 @@ import { markForced, pathsOf } from "#datadir";
 import { openOnRequest } from "#disaster/request";
 import { hostDisk, lockMemberDirectories, systemClock } from "#host";
 import type { Logger } from "#io";
+import type { RaftMember } from "#member";
 import { RestartingMember } from "#supervisor";
 import type { ServerConfig } from "../config/config.ts";
 import { needsInitialCluster, refuseDiscoveryService } from "../config/bootstrap-checks.ts";
@@ -25,8 +26,10 @@ async function withInitialCluster(config: ServerConfig, logger: Logger): Promise
   return { ...config, initialCluster: await discoverMembers(config, logger) };
 }
 
+export type DiagnosedMember = RunningMember & Pick<RaftMember, "faults">;
+
 /** Resolves once the member has started, whether or not its cluster has a quorum. */
-export async function runMember(given: ServerConfig, logger: Logger): Promise<RunningMember> {
+export async function runMember(given: ServerConfig, logger: Logger): Promise<DiagnosedMember> {
   const config = await withInitialCluster(given, logger);
   const first = await startMember(config, logger);
   // A restart reuses the bound client ports, even those that the OS chose for port 0.
@@ -57,6 +60,7 @@ export async function runMember(given: ServerConfig, logger: Logger): Promise<Ru
     },
     serving: member.serving,
     failed: member.failed,
+    faults: () => member.current.member.faults(),
     close: async () => {
       await member.close();
       // Close the socket last. It is in the data directory, so closing it blocks the process if
