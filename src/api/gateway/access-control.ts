@@ -2,7 +2,7 @@
 import { type HttpHandler, type HttpRequest, plainResponse } from "#io";
 
 export interface AccessOptions {
-  /** Origins that browsers may call from. An empty list or "*" allows all origins. */
+  /** Origins that browsers may call from, besides the server's own. "*" allows all origins. */
   readonly corsOrigins: readonly string[];
   /** Host names that requests without TLS may be addressed to. An empty list or "*" allows all. */
   readonly hostWhitelist: readonly string[];
@@ -10,7 +10,7 @@ export interface AccessOptions {
 
 export function withAccessControl(options: AccessOptions, handler: HttpHandler): HttpHandler {
   const origins = restriction(options.corsOrigins);
-  const hosts = restriction(options.hostWhitelist);
+  const hosts = options.hostWhitelist.length > 0 ? restriction(options.hostWhitelist) : undefined;
   const anyOrigin = corsHeaders("*");
   return async (request) => {
     if (hosts !== undefined && !request.peer.isTls && !hosts.has(hostNameOf(request))) {
@@ -20,9 +20,11 @@ export function withAccessControl(options: AccessOptions, handler: HttpHandler):
     }
     const origin = request.headers["origin"];
     const isAllowed = origins === undefined || origins.has(origin?.toLowerCase() ?? "");
-    // Browsers do not apply CORS to WebSockets, so the server has to.
-    if (request.isWebSocket && !isAllowed && isCrossOrigin(request)) {
-      return plainResponse(403, "WebSocket requests from this origin are not allowed by --cors.\n");
+    // Withholding the response is not enough: a browser sends a simple POST, or opens a WebSocket,
+    // without asking the server first.
+    if (origin !== undefined && !isAllowed && !isOwnOrigin(origin, request)) {
+      const advice = "If you trust the pages of that origin with your keys, add it to --cors.";
+      return plainResponse(403, `The origin ${JSON.stringify(origin)} is not allowed. ${advice}\n`);
     }
     const response =
       request.method === "OPTIONS"
@@ -38,7 +40,7 @@ export function withAccessControl(options: AccessOptions, handler: HttpHandler):
 
 /** The allowed origins or hosts in lower case; undefined if the list allows all. */
 function restriction(list: readonly string[]): ReadonlySet<string> | undefined {
-  if (list.length === 0 || list.includes("*")) return undefined;
+  if (list.includes("*")) return undefined;
   return new Set(list.map((entry) => entry.toLowerCase()));
 }
 
@@ -55,7 +57,15 @@ function hostNameOf({ headers }: HttpRequest): string {
   return /^\[(.*)\](?::\d*)?$/.exec(host)?.[1] ?? host.replace(/:\d*$/, "");
 }
 
-function isCrossOrigin({ headers }: HttpRequest): boolean {
-  const origin = headers["origin"];
-  return origin !== undefined && URL.parse(origin)?.host !== headers["host"];
+/**
+ * Whether the origin is this server, which WebSocket libraries send by default. Without TLS, a DNS
+ * name does not prove that, because any site can point its name here (DNS rebinding).
+ */
+function isOwnOrigin(origin: string, { headers, peer }: HttpRequest): boolean {
+  const url = URL.parse(origin);
+  if (url === null || url.host !== URL.parse(`${url.protocol}//${headers["host"]}`)?.host) {
+    return false;
+  }
+  if (peer.isTls) return url.protocol === "https:" || url.port !== "";
+  return /^(localhost|[\d.]+|\[.+\])$/.test(url.hostname);
 }

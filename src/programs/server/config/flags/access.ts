@@ -26,8 +26,8 @@ export const ACCESS_FLAGS = {
   cors: {
     kind: "list",
     agreement: "value",
-    default: "*",
-    help: "Origins from which browsers may call the HTTP API. * allows all.",
+    default: "",
+    help: "Origins of the web pages that may call the HTTP API. * allows all.",
   },
   "host-whitelist": {
     kind: "list",
