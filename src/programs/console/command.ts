@@ -43,7 +43,11 @@ export const CONSOLE: ProgramOptions & Command = {
   flags: [
     textFlag("listen", "127.0.0.1:2390", "host:port to serve the console on"),
     switchFlag("allow-writes", "allow changing keys and moving the leader"),
-    textFlag("auth", "", "none, token or cluster (default none on loopback, otherwise token)"),
+    textFlag(
+      "auth",
+      "",
+      "none, token or cluster (default token; none on loopback without credentials)",
+    ),
     pathFlag("access-token-file", "", "file with the access token (default a random token)"),
     { name: "allowed-hosts", kind: "list", initial: "", help: "DNS names of the console" },
     pathFlag("listen-cert", "", "certificate for serving the console over HTTPS"),
@@ -93,7 +97,7 @@ async function optionsOf(flags: Flags, io: CliIo): Promise<ConsoleOptions> {
     throw new FlagError("--listen-cert and --listen-key must be given together");
   }
   const allowedHosts = flags.list("allowed-hosts").map((one) => one.toLowerCase());
-  const auth = authOf(flags, isExposed(host, allowedHosts));
+  const auth = authOf(flags, isExposed(host, allowedHosts) || hasCredentials(flags));
   const tls = tlsOf(flags, await endpointsOf(flags, io), auth.mode === "cluster" || undefined);
   return {
     host,
@@ -110,6 +114,12 @@ async function optionsOf(flags: Flags, io: CliIo): Promise<ConsoleOptions> {
         ...(user && { user, token: undefined }),
       }),
   };
+}
+
+/** Whether the console has rights that other users of this machine lack. */
+function hasCredentials(flags: Flags): boolean {
+  const names = ["user", "auth-jwt-token", "cert", "cluster-secret-file"];
+  return names.some((name) => flags.text(name) !== "");
 }
 
 function authOf(flags: Flags, needsLogin: boolean): Auth {
