@@ -69,10 +69,13 @@ const REQUESTS = [
   authRequest({ type: "userList" }),
 ];
 
-/** etcd refuses a token from before a restore only for reads (etcd-access-bugs.test.ts). */
+/**
+ * etcd refuses a token from before a restore only for reads, and an earlier one only for keys
+ * (etcd-access-bugs.test.ts).
+ */
 function intended(verdict: string): string {
-  const isFromLater = /from before a restore|that the restore removed/.test(verdict);
-  return isFromLater ? verdict.replace(/: .*/, `: 3 ${errors.AuthOldRevision.message}`) : verdict;
+  const isOutdated = /from before a|that the restore removed/.test(verdict);
+  return isOutdated ? verdict.replace(/: .*/, `: 3 ${errors.AuthOldRevision.message}`) : verdict;
 }
 
 test("auth: valid, invalid and outdated JWTs, such as from before a restore or permission change → the same status as etcd, and rejections are logged with their cause (AR-02)", {

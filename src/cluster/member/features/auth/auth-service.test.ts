@@ -140,6 +140,17 @@ test("AuthService: a restart → a JWT outlives changes to roles, but not a disa
   }
 });
 
+test("AuthService: root's JWT from etcd → identifies nobody after a password change", async () => {
+  const { service, apply, enable, password } = setUp(undefined, PLAIN_SIGNER);
+  await enable();
+  const { revision } = service.store;
+  const token = await PLAIN_SIGNER.sign({ username: "root", revision, expiresAtMs: 2 ** 52 });
+  await service.prepare(token);
+  assert.deepEqual(service.callerOf(token, "client"), { username: "root", authRevision: revision });
+  apply({ type: "userChangePassword", ...(await password("new")) });
+  assert.equal(service.callerOf(token, "client"), errors.AuthOldRevision);
+});
+
 test("AuthService: a role has a permission beside a later, lower one → a warning names it, until it is granted again", async () => {
   const { service, apply, replace, logger } = setUp();
   const key = Buffer.from("a");

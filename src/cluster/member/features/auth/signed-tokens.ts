@@ -78,12 +78,13 @@ export class SignedTokens {
   /**
    * Like a simple token, a JWT has its user's current permissions until the password changes or
    * authentication is disabled. etcd refuses it for keys after any change to users or roles, and
-   * some client libraries then fail until it expires. That still applies to etcd's own tokens.
+   * some client libraries then fail until it expires. A token from etcd does not identify the
+   * password, so any such change ends it, for administration too.
    */
   #currentCallerOf(known: Verified, users: Users): Caller | Outdated {
     const { caller, passwordId } = known;
     const outdated = { outdated: caller };
-    if (passwordId === undefined) return caller.authRevision > users.revision ? outdated : caller;
+    if (passwordId === undefined) return caller.authRevision === users.revision ? caller : outdated;
     if (caller.authRevision < this.#validFromRevision()) return outdated;
     if (known.renewed?.authRevision === users.revision) return known.renewed;
     if (passwordId !== this.#passwordIdOf(caller.username, users)) return outdated;
