@@ -11,6 +11,8 @@ export interface Watcher {
    * not reached this revision must not cancel the watch.
    */
   readonly authRevision: number;
+  /** The user's password hash at that revision. Holdfast 0.8.0 does not send it. */
+  readonly passwordHash?: string | undefined;
 }
 
 export interface WatchedKeys {
@@ -30,7 +32,8 @@ export class WatchPermissions {
   watcherOf(id: WatchId): Watcher {
     const watched = this.#watches.get(id);
     assert(watched !== undefined, "every open watch has its user");
-    return { username: watched.username, authRevision: watched.authRevision };
+    const { username, authRevision, passwordHash } = watched;
+    return { username, authRevision, passwordHash };
   }
 
   /** Removes the watch's record, and returns it. */
@@ -40,17 +43,31 @@ export class WatchPermissions {
     return watched;
   }
 
-  /** Returns the watches whose user was deleted or lost permission. Token expiry is ignored. */
+  /**
+   * Returns the watches whose user was deleted, lost permission or has a new password. Token expiry
+   * is ignored, because a quiet watch outlasts every token.
+   */
   denied(store: AuthReader): WatchId[] {
     if (!store.isEnabled) return [];
     return [...this.#watches].filter(([, watched]) => isDenied(watched, store)).map(([id]) => id);
   }
 }
 
-export function isDenied(
-  { username, authRevision, key, rangeEnd }: Watched,
+export function passwordHashOf(username: string, store: AuthReader): string | undefined {
+  return store.user(username)?.passwordHash.toString("latin1");
+}
+
+export function hasNewPassword(
+  { username, authRevision, passwordHash }: Watcher,
   store: AuthReader,
 ): boolean {
+  if (passwordHash === undefined || store.revision < authRevision) return false;
+  return (passwordHashOf(username, store) ?? passwordHash) !== passwordHash;
+}
+
+export function isDenied(watched: Watched, store: AuthReader): boolean {
+  const { username, authRevision, key, rangeEnd } = watched;
   if (!store.isEnabled || store.revision < authRevision) return false;
-  return username === "" || !store.may(username, "read", key, rangeEnd);
+  if (username === "" || hasNewPassword(watched, store)) return true;
+  return !store.may(username, "read", key, rangeEnd);
 }

@@ -29,7 +29,14 @@ import { countEvents } from "./metering.ts";
 import { holdOpen, watchBytesOf } from "./open-calls.ts";
 import { ENDLESS_STREAM } from "./policy.ts";
 import type { Service } from "./service.ts";
-import { isDenied, type WatchedKeys, type Watcher, WatchPermissions } from "./watch-permissions.ts";
+import {
+  hasNewPassword,
+  isDenied,
+  passwordHashOf,
+  type WatchedKeys,
+  type Watcher,
+  WatchPermissions,
+} from "./watch-permissions.ts";
 
 /** Encoded events of this size or more are sent without being copied into a response buffer. */
 const EVENTS_BYTES_IN_PLACE = 16 * 1024;
@@ -50,6 +57,19 @@ const AUTH_ENABLED = new EtcdError(
   Code.UNAVAILABLE,
   "holdfast: authentication was enabled; open the watch again with credentials",
 );
+
+/**
+ * The password of a watch's user has changed. A client that has the new password reopens the stream
+ * and resumes its watches.
+ */
+const PASSWORD_CHANGED = new EtcdError(
+  "WatchPredatesPassword",
+  Code.UNAVAILABLE,
+  "holdfast: the user's password has changed; log in and open the watch again",
+);
+
+/** The errors of a serving peer that end the client's stream too. */
+const PASSED_ON = [AUTH_ENABLED, PASSWORD_CHANGED, CERTIFICATE_REFUSED];
 
 export function watchService({ member }: RpcContext): Service {
   const headers = new HeaderCache(member);
@@ -152,7 +172,9 @@ class WatchCall implements MovingSink {
     const { access, audit, member } = this.#context;
     try {
       const { username } = access.requireRange(this.#call, range);
-      return { username, authRevision: member.auth.store.revision };
+      const { store } = member.auth;
+      const passwordHash = passwordHashOf(username, store);
+      return { username, authRevision: store.revision, passwordHash };
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       audit?.watchDenied({ peer: this.#call.peer, user: access.userOf(this.#call) }, range, error);
@@ -171,6 +193,9 @@ class WatchCall implements MovingSink {
   #deny(ids: readonly WatchId[]): void {
     if (ids.some((id) => this.watcherOf(id).username === ""))
       return failCall(this.#call, AUTH_ENABLED);
+    const { store } = this.#context.member.auth;
+    if (ids.some((id) => hasNewPassword(this.watcherOf(id), store)))
+      return failCall(this.#call, PASSWORD_CHANGED);
     this.#cancelReason = statusText(errors.PermissionDenied);
     for (const id of ids) this.#source.stream.cancel(id);
     this.#cancelReason = "";
@@ -187,9 +212,9 @@ class WatchCall implements MovingSink {
   }
 
   lost(message: string): void {
-    if (message === AUTH_ENABLED.message) failCall(this.#call, AUTH_ENABLED);
-    else if (message === CERTIFICATE_REFUSED.message) failCall(this.#call, CERTIFICATE_REFUSED);
-    else this.#source.lost();
+    const error = PASSED_ON.find((one) => one.message === message);
+    if (error === undefined) this.#source.lost();
+    else failCall(this.#call, error);
   }
 
   moved(): void {

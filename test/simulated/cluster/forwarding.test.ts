@@ -457,6 +457,35 @@ test("forwarding: tokens that have expired elsewhere, or everywhere → calls an
   assert.equal(revisionsOf(watch).length, 1);
 });
 
+for (const place of ["served here", "forwarded", "moved to a peer"] as const) {
+  test(`watch, ${place}: its user gets a new password → the stream ends before the next event`, async (t) => {
+    const world = await setUp(t);
+    const { cluster, leader } = world;
+    const { change, hashOf, logIn } = await withUsers(world);
+    if (place === "forwarded") await untilForwarding(world);
+    const watch = (await logIn()).stream(WATCH, WATCH_K);
+    await cluster.run(200);
+    if (place === "moved to a peer") await untilForwarding(world);
+    const put = async (): Promise<void> => {
+      const client = world.clientWith(BARE, leader);
+      const login = { name: "root", password: "new" };
+      await cluster.settled(client.call(LOGIN, encodeMessage(AuthenticateRequestSchema, login)));
+      const { token } = decodeMessage(AuthenticateResponseSchema, client.response);
+      const root = world.clientWith({ isBare: true, metadata: { token } }, leader);
+      assert.equal(await cluster.settled(root.call(PUT, putOf("k"))), "ok");
+      await cluster.run(1_000);
+    };
+    await change({ type: "userChangePassword", name: "root", ...(await hashOf("new")) });
+    await put();
+    assert.equal(revisionsOf(watch).length, 1);
+    await change({ type: "userChangePassword", name: "ann", ...(await hashOf("new")) });
+    await put();
+    assert.equal(revisionsOf(watch).length, 1);
+    // The client reopens the stream after Unavailable, and its old token is refused.
+    assert.match(decodeWatchResponse(watch.messages.at(-1)).cancelReason, /invalid auth token/);
+  });
+}
+
 test("forwarding: a password came over TLS, and the peer link has none → it stays here", async (t) => {
   const world = await setUp(t);
   await withUsers(world);

@@ -87,7 +87,7 @@ export function decodeField<T>(schema: Schema<T>, text: string | undefined): T |
   return text === undefined ? undefined : parseAs(schema, Buffer.from(text, "base64").toString());
 }
 
-const WATCHER = object({ username: string, authRevision: count });
+const WATCHER = object({ username: string, authRevision: count, passwordHash: string.optional() });
 
 /** A control message that members insert among the messages of a forwarded Watch stream. */
 const WATCH_NOTE = object({

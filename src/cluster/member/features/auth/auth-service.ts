@@ -385,7 +385,6 @@ export class AuthService implements MemberAuth {
         logger.info("enabled authentication");
         return this.#notify();
       case "userChangePassword":
-        return this.#simple.revoke((username) => username === request.name);
       case "userDelete":
         this.#simple.revoke((username) => username === request.name);
         return this.#notify();
