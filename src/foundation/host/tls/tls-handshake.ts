@@ -165,7 +165,10 @@ async function refusalOf(
     if (mismatch !== undefined) return mismatch;
   }
   socket.authorized = true;
-  if (material.keepsChains) keepChain(peerOf(socket), chain);
+  if (material.keepsChains) {
+    keepChain(peerOf(socket), chain);
+    material.closeIfRevoked(socket, chain);
+  }
   return undefined;
 }
 

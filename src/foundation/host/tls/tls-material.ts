@@ -76,7 +76,8 @@ export class TlsMaterial {
   readonly secret: PortCredentials | undefined;
   /**
    * Keep each client's certificate chain, so that it can be relayed to another host for checking.
-   * Set this before the first handshake.
+   * Its connection is then also closed if it is revoked. Peer ports do not set this, so that a wrong
+   * CRL cannot break a quorum. Set this before the first handshake.
    */
   keepsChains = false;
   readonly #options: TlsOptions;
@@ -90,6 +91,8 @@ export class TlsMaterial {
   #loggedFailure = "";
   /** Serial numbers from the revocation lists of other hosts. */
   #alsoRevoked: ReadonlySet<string> = new Set();
+  /** The serial numbers in the certificate chain of each socket given to `closeIfRevoked`. */
+  readonly #open = new Map<TLSSocket, readonly string[]>();
 
   private constructor(
     options: TlsOptions,
@@ -220,6 +223,30 @@ export class TlsMaterial {
     // session.
     if (this.#alsoRevoked.size === 0 && serials.size > 0) delete this.#loaded.serverContext;
     this.#alsoRevoked = serials;
+    this.#closeRevoked();
+  }
+
+  /** Closes the accepted socket as soon as a certificate of its `chain` is revoked. */
+  closeIfRevoked(socket: TLSSocket, chain: readonly X509Certificate[]): void {
+    if (socket.destroyed) return;
+    this.#open.set(
+      socket,
+      chain.map(({ serialNumber }) => serialKey(serialNumber)),
+    );
+    socket.once("close", () => this.#open.delete(socket));
+  }
+
+  #closeRevoked(): void {
+    const isRevoked = (serial: string): boolean =>
+      this.revokedSerials.has(serial) || this.#alsoRevoked.has(serial);
+    for (const [socket, serials] of this.#open) {
+      const serial = serials.find(isRevoked);
+      if (serial === undefined) continue;
+      const level = this.rejectionWarnings.take(performance.now()) ? "warn" : "debug";
+      const fields = { "remote-addr": socket.remoteAddress, serial };
+      this.#logger[level]("closed the connection of a revoked certificate", fields);
+      socket.destroy();
+    }
   }
 
   /**
@@ -277,6 +304,7 @@ export class TlsMaterial {
         this.#loaded = await load(this.#options, this.#protocol, stamp);
         this.#logger.info("reloaded TLS files", { "cert-file": this.#options.certFile });
         this.warnOfExpiry(Date.now());
+        this.#closeRevoked();
       }
       this.#loggedFailure = "";
       return undefined;

@@ -292,6 +292,32 @@ test("tls: a revoked certificate is refused from the next handshake on, PEM or D
   await assert.rejects(ask(port, client("bob")), "the last good list stays in use");
 });
 
+test("tls: a connected client is revoked, here or on another host → only its connection is closed", async (t) => {
+  pki.issue("carl", "ca", "DNS:carl.example");
+  pki.revoke("ca", [], "PEM");
+  const files = { ...serverFiles(), trustedCaFile: pki.path("ca.pem") };
+  const tls = await TlsMaterial.load({ ...files, crlFile: pki.path("ca.crl") }, logger);
+  tls.keepsChains = true;
+  const { port } = await secured(t, files, { tls });
+  const open = async (name: string) => {
+    const socket = connectTls({ port, host: "127.0.0.1", ca: pki.read("ca.pem"), ...client(name) });
+    const ping = () => {
+      socket.write("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+      return once(socket, "data");
+    };
+    await ping();
+    return { ping, closed: once(socket, "close") };
+  };
+  const [alice, carl] = [await open("alice"), await open("carl")];
+  pki.revoke("ca", ["carl"], "PEM");
+  await tls.refresh();
+  assert.match(logged.at(-1) ?? "", /closed the connection of a revoked certificate/);
+  await carl.closed;
+  await alice.ping();
+  tls.alsoRevoke(new Set([serialKey(new X509Certificate(pki.read("alice.pem")).serialNumber)]));
+  await alice.closed;
+});
+
 test("tls: another host's list revokes a certificate → refused here too, until that ends", async () => {
   const tls = await TlsMaterial.load(
     { ...serverFiles(), trustedCaFile: pki.path("ca.pem") },
