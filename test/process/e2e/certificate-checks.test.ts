@@ -53,6 +53,21 @@ test("certificates: Node.js's variables are set → ctl and the member still ref
   );
 });
 
+test("certificates: --auto-tls with --client-cert-auth → only clients of the CA are served", async (t) => {
+  const [own, other, url] = [new Pki(), new Pki(), `https://127.0.0.1:${await freePort()}`];
+  const checks = ["--client-cert-auth", `--trusted-ca-file=${own.caFile}`];
+  const flags = ["--auto-tls", ...checks, `--listen-client-urls=${url}`];
+  const server = await start("holdfast", { flags, isReadyAwaited: false });
+  t.after(() => server.dispose());
+  await server.says(/ready to serve client requests/);
+  const put = async (...words: string[]) =>
+    (await ctl([`--endpoints=${url}`, "--insecure-skip-tls-verify", ...words, "put", "k", "v"]))
+      .stdout;
+  const strangers = [put(...QUICK), put(...QUICK, ...presenting(other.issue("eve")))];
+  assert.deepEqual(await Promise.all(strangers), ["", ""]);
+  assert.equal(await put(...presenting(own.issue("ann"))), "OK\n");
+});
+
 test("certificates: a member forwards, and peers are not verified → the peer checks the client's certificate, and gets no password", {
   skip,
 }, async (t) => {

@@ -17,6 +17,8 @@ export interface TlsSide {
   readonly dialling: TlsOptions | undefined;
   /** Whether to generate a certificate under `<data-dir>/fixtures` if `files` is undefined. */
   readonly isAuto: boolean;
+  /** How a port with a generated certificate verifies its callers. Undefined if it does not. */
+  readonly autoChecks?: Omit<TlsOptions, "certFile" | "keyFile"> | undefined;
   /**
    * Whether the certificates come from --cluster-secret-file. Certificate flags take precedence.
    */

@@ -206,8 +206,8 @@ test("config: https without both a certificate and a key is rejected (TL-06)", (
   assert.deepEqual(config.clientTls.files?.cipherSuites, ["A", "B"]);
   assert.equal(resolve({ ...https, "auto-tls": "true" }).clientTls.isAuto, true);
   assert.match(
-    warningsOf({ ...https, "auto-tls": "true", "trusted-ca-file": "x" }).join(),
-    /--trusted-ca-file has no effect with --auto-tls/,
+    warningsOf({ "peer-auto-tls": "true", "peer-trusted-ca-file": "x" }).join(),
+    /--peer-trusted-ca-file has no effect with --peer-auto-tls/,
   );
   const mixed = resolveConfig(
     new Map([

@@ -137,9 +137,7 @@ function sideOf(flags: Flags, prefix: Prefix): TlsSide {
     protocol,
   };
   if (common.usesSecret || common.verifiesBySecret) checkSecretSide(flags, prefix);
-  if (serving === undefined) return { files: undefined, dialling: undefined, ...common };
-  const files: TlsOptions = {
-    ...serving,
+  const checks = {
     trustedCaFile: flags[`${prefix}trusted-ca-file`],
     clientCertAuth: flags[`${prefix}client-cert-auth`] && !common.verifiesBySecret,
     crlFile: flags[`${side}-crl-file`],
@@ -148,6 +146,12 @@ function sideOf(flags: Flags, prefix: Prefix): TlsSide {
     checksClientAddress: isPeer && !flags["peer-skip-client-san-verification"],
     ...protocol,
   };
+  if (serving === undefined) {
+    // Peers that generate their certificates have none that a CA could vouch for.
+    const autoChecks = isPeer || common.verifiesBySecret ? undefined : checks;
+    return { files: undefined, dialling: undefined, autoChecks, ...common };
+  }
+  const files: TlsOptions = { ...serving, ...checks };
   return { files, dialling: { ...files, ...dialling }, ...common };
 }
 
@@ -197,17 +201,14 @@ function checkSide(
   const what = prefix === "" ? "client" : "peer";
   const { flags } = config;
   const tls = config[`${what}Tls`];
-  const verifying = [
-    `${prefix}trusted-ca-file`,
-    `${prefix}client-cert-auth`,
-    `${what}-crl-file`,
-  ] as const;
-  for (const name of verifying) {
-    if (!tls.isAuto || tls.files !== undefined || tls.verifiesBySecret || !flags[name]) continue;
-    warnings.push(
-      `--${name} has no effect with --${prefix}auto-tls, as in etcd: ${what} certificates are ` +
-        "not verified",
-    );
+  if (prefix === "peer-" && tls.isAuto && tls.files === undefined) {
+    const verifying = ["peer-trusted-ca-file", "peer-client-cert-auth", "peer-crl-file"] as const;
+    for (const name of verifying.filter((one) => flags[one])) {
+      warnings.push(
+        `--${name} has no effect with --peer-auto-tls, as in etcd: peer certificates are not ` +
+          "verified",
+      );
+    }
   }
   if (tls.isAuto && tls.files !== undefined) {
     warnings.push(`ignoring --${prefix}auto-tls since certificates were given`);

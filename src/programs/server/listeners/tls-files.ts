@@ -16,6 +16,8 @@ import { isClientTlsUnused } from "../config/tls-config.ts";
 
 const HOUR_MS = 3_600_000;
 const WARNING_PERIOD_MS = 24 * HOUR_MS;
+/** How often a CRL is checked for changes between handshakes, for the sake of open connections. */
+const CRL_PERIOD_MS = 2_000;
 
 export interface TlsPair {
   readonly listening: TlsMaterial;
@@ -94,7 +96,7 @@ async function tlsOfFiles(
   side: "client" | "peer",
   logger: Logger,
 ): Promise<TlsPair | undefined> {
-  const { files, dialling, isAuto, protocol } = config[`${side}Tls`];
+  const { files, dialling, isAuto, autoChecks, protocol } = config[`${side}Tls`];
   if (files === undefined && !isAuto) return undefined;
   const generate = (): ReturnType<typeof keepSelfSigned> =>
     keepSelfSigned(`${pathsOf(config.dataDirectory).fixtures}/${side}`, {
@@ -103,7 +105,10 @@ async function tlsOfFiles(
       now: new Date(systemClock.wallMs()),
       logger,
     });
-  const listening = await TlsMaterial.load(files ?? { ...protocol, ...(await generate()) }, logger);
+  const listening = await TlsMaterial.load(
+    files ?? { ...protocol, ...autoChecks, ...(await generate()) },
+    logger,
+  );
   const isSame = dialling === undefined || dialling.certFile === files?.certFile;
   const all = isSame ? [listening] : [listening, await TlsMaterial.load(dialling, logger)];
 
@@ -120,6 +125,8 @@ async function tlsOfFiles(
   await warn();
   const timers = [systemTimers.every(WARNING_PERIOD_MS, () => void warn())];
   if (files === undefined) timers.push(systemTimers.every(HOUR_MS, renew));
+  if (side === "client" && listening.hasRevocationList)
+    timers.push(systemTimers.every(CRL_PERIOD_MS, () => void listening.refresh()));
   return {
     listening,
     dialling: all.at(-1) ?? listening,
