@@ -26,4 +26,4 @@ export type { RetentionPolicy, RetentionTier } from "./upload/retention.ts";
 export { type BackupTimeline, chooseTimeline } from "./timelines/succession.ts";
 export { openSnapshotReader } from "./format/snapshot-reader-client.ts";
 export type { BackupMetrics, BackupSettings } from "./types.ts";
-export { windowMaxMs } from "./limits.ts";
+export { SAFE_BUMP, windowMaxMs } from "./limits.ts";

@@ -162,7 +162,7 @@ test("utl snapshot restore: creates a store and WAL at the bootstrap index, with
     ...["snapshot", "restore", path, "--data-dir", out, "--wal-dir", wal, "--skip-hash-check=true"],
     ...["--initial-cluster", "b=http://h:2,a=http://h:1,b=http://h:3", "--name", "b"],
     ...["--initial-advertise-peer-urls", "http://h:3,http://h:2", "--initial-cluster-token", "t"],
-    ...["--initial-memory-map-size", "0"],
+    ...["--initial-memory-map-size", "0", "--bump-revision", "0"],
   );
   assert.equal(answer.code, 0, answer.stderr);
   assert.match(answer.stderr, /"msg":"restoring snapshot".*\n.*"added member"/);
@@ -280,7 +280,7 @@ test("utl snapshot restore: a gzip or zstd file restores the same member as the 
     writeFileSync(path, bytes);
     const { code, stderr } = await utl("snapshot", "restore", path, "--data-dir", out);
     assert.equal(code, 0, stderr);
-    assert.match(stderr, /"revision":29,"keys":1/);
+    assert.match(stderr, /"revision":1000000029,"keys":1/);
     assert.equal(existsSync(join(out, "restore.scratch")), false);
     clusterIds.add(/"cluster-id":"(\w+)"/.exec(stderr)?.[1]);
   }

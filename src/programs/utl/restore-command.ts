@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import { closing, unexpandedPath } from "#base";
 import { openLmdbBackend } from "#backend";
-import { loggedRestore, restoreBackups, withLocation } from "#backup";
+import { loggedRestore, restoreBackups, SAFE_BUMP, withLocation } from "#backup";
 import {
   BACKUP_ACCESS_FLAGS,
   badArgs,
@@ -16,6 +16,7 @@ import {
 } from "#cli";
 import { formatId, pathsOf, type RestoredMember, restoreSnapshot } from "#datadir";
 import { hostDisk, sha256OfFile, systemClock, systemDigests, systemTimers } from "#host";
+import { calledAs } from "#host/process-name";
 import { permitToBeginAlone } from "#lineage";
 import { checksumIn } from "#snapshot";
 import { BACKUP_FLAGS, checkBackupLocation, readTarget } from "./backup-target.ts";
@@ -78,7 +79,7 @@ export const restore: UtlCommand = {
     decimalFlag("initial-memory-map-size", "accepted for compatibility and ignored"),
     decimalFlag(
       "bump-revision",
-      "amount to add to the revision; default 0, and with --from a safe margin",
+      "amount to add to the revision; default 1000000000, but 0 for a file if run as etcdutl",
     ),
     switchFlag(
       "mark-compacted",
@@ -122,7 +123,7 @@ export const restore: UtlCommand = {
               snapshotPath: plainPath,
               permit: permitToBeginAlone,
               skipHashCheck,
-              revisionBump: revisionBump ?? 0,
+              revisionBump: revisionBump ?? fileBump(),
             }),
           )
         : withLocation(
@@ -193,6 +194,14 @@ function readBump(flags: Flags): number | undefined {
     throw badArgs("--mark-compacted required if --revision-bump > 0");
   }
   return flags.isGiven("bump-revision") ? bump : undefined;
+}
+
+/**
+ * The default bump for a snapshot file. It is a constant, because all hosts must reach the same
+ * revision. Tools that run etcdutl or etcdctl get etcd's default, since they may compare revisions.
+ */
+function fileBump(): number {
+  return calledAs().startsWith("etcd") ? 0 : SAFE_BUMP;
 }
 
 function logMembers(restored: RestoredMember, log: LogLine): void {

@@ -31,7 +31,7 @@ export const backup: Command = {
   run: async ({ io }, _args, flags) => {
     const target = flags.text("backup-dir");
     const restore = ["snapshot", "restore", "--skip-hash-check", `--data-dir=${target}`];
-    restore.push(`--wal-dir=${flags.text("backup-wal-dir")}`);
+    restore.push("--bump-revision=0", `--wal-dir=${flags.text("backup-wal-dir")}`);
     // A random token gives each backup new cluster and member IDs, as in etcd.
     restore.push(`--initial-cluster-token=${randomUUID()}`);
     throw new CliExit(

@@ -14,6 +14,7 @@ import {
   readBackupTimelines,
   relatedTo,
   restoreBackups,
+  SAFE_BUMP,
   withLocation,
 } from "#backup";
 import { closing, errorText, ignoring } from "#base";
@@ -82,14 +83,12 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
     const permit: RestoreOptions["permit"] = (restored) =>
       permitToRestore(restored, relatedTo(restored, own), false).permit;
     logger.info("restoring a snapshot", { path: from });
-    // Keep the revision, although a restore from backups raises it. A snapshot file is meant for
-    // moving the data of a stopped cluster, so no client has seen a later revision.
     return restoreWith(config, logger, isUnfinished, (options) =>
       restoreSnapshot({
         ...options,
         snapshotPath: from,
         skipHashCheck: false,
-        revisionBump: 0,
+        revisionBump: SAFE_BUMP,
         permit,
       }),
     );
