@@ -74,7 +74,7 @@ export async function readRaftLog(options: LogRecoveryOptions): Promise<RaftLogF
       const wal = await resumeWal(reader, walOptions);
       const cut = tail?.segments.at(-1);
       if (tail?.torn === undefined || cut === undefined) return wal;
-      logger.warn("truncated a torn write at the end of the WAL; it was never acknowledged", {
+      logger.warn("truncated a torn write at the end of the WAL, which is normal after a crash", {
         path: cut.path,
         ...tail.torn,
       });

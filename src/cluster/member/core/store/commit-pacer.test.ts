@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { COMMIT_INTERVAL } from "#backend";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { ManualTime } from "../../../../../test/support/fakes/manual-time.ts";
-import { CommitPacer } from "./commit-pacer.ts";
+import { CommitPacer, SOLE_VOTER_COMMIT_MS } from "./commit-pacer.ts";
 
 const INTERVAL_MS = 700;
 
-function setUp(interval = { intervalMs: INTERVAL_MS, operations: 0 }) {
+function setUp(interval = { intervalMs: INTERVAL_MS, operations: 0 }, isSoleVoter = false) {
   const time = new ManualTime();
   const backend = new MemoryBackend();
   const durable: number[] = [];
@@ -15,6 +15,7 @@ function setUp(interval = { intervalMs: INTERVAL_MS, operations: 0 }) {
   const pacer = new CommitPacer({
     backend,
     interval,
+    isSoleVoter: () => isSoleVoter,
     timers: time,
     clock: time,
     onDurable: (point) => durable.push(point.index),
@@ -79,4 +80,20 @@ test("CommitPacer: close commits what is pending, and nothing afterwards", async
   write(4);
   time.advance(1000);
   assert.deepEqual(durable, [3]);
+});
+
+test("CommitPacer: a sole voter → commits within 100 ms, unless an interval is configured", async () => {
+  const cases = [
+    [0, true, [1]],
+    [0, false, []],
+    [INTERVAL_MS, true, []],
+  ] as const;
+  for (const [intervalMs, isSoleVoter, wanted] of cases) {
+    const { time, pacer, durable, write } = setUp({ intervalMs, operations: 0 }, isSoleVoter);
+    write(1);
+    pacer.applied();
+    time.advance(SOLE_VOTER_COMMIT_MS);
+    await pacer.stop();
+    assert.deepEqual(durable, wanted);
+  }
 });

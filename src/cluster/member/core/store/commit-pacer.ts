@@ -12,10 +12,18 @@ import {
 import { type Clock, SyncTimer, type Timer, type Timers } from "#io";
 import { toError } from "#base";
 
+/**
+ * How soon a sole voter commits. A lost sector at the end of the WAL looks like a torn write, and
+ * without peers only the store can show that it held an acknowledged write.
+ */
+export const SOLE_VOTER_COMMIT_MS = 100;
+
 export interface CommitPacerOptions {
   readonly backend: Backend;
   /** When to commit. A field that is 0 takes the backend's default. */
   readonly interval: CommitInterval;
+  /** If so, the default interval is SOLE_VOTER_COMMIT_MS. */
+  readonly isSoleVoter: () => boolean;
   readonly timers: Timers;
   readonly clock: Clock;
   /** Changes up to `point` are on stable storage. */
@@ -38,6 +46,10 @@ export class CommitPacer {
   readonly #onDurable: (point: AppliedPoint) => void;
   readonly #onFatal: (error: Error) => void;
   readonly #timer: Timer;
+  readonly #timers: Timers;
+  readonly #commitsSoon: () => boolean;
+  /** Armed only while there are changes, so that an idle member does not wake up. */
+  #soon: Timer | undefined;
   #running: Promise<void> | undefined;
   #isClosed = false;
   /** Commit durations, exported as etcd_disk_backend_commit_duration_seconds. */
@@ -49,6 +61,8 @@ export class CommitPacer {
       intervalMs: options.interval.intervalMs || COMMIT_INTERVAL.intervalMs,
       operations: options.interval.operations || COMMIT_INTERVAL.operations,
     };
+    this.#timers = options.timers;
+    this.#commitsSoon = options.interval.intervalMs === 0 ? options.isSoleVoter : () => false;
     this.#clock = options.clock;
     this.#onDurable = options.onDurable;
     this.#onFatal = options.onFatal;
@@ -58,6 +72,16 @@ export class CommitPacer {
   /** Called after entries were applied. */
   applied(): void {
     if (shouldCommit(this.#backend, 0, this.#interval)) this.#commitIfIdle();
+    if (this.#soon === undefined && this.#commitsSoon()) this.#commitSoon();
+  }
+
+  #commitSoon(): void {
+    if (this.#isClosed) return;
+    this.#soon = this.#timers.after(SOLE_VOTER_COMMIT_MS, () => {
+      this.#soon = undefined;
+      if (this.#running === undefined) this.#commitIfIdle();
+      else this.#commitSoon();
+    });
   }
 
   /** Resolves when everything applied before the call is durable. Commits nothing after `stop`. */
@@ -70,6 +94,7 @@ export class CommitPacer {
   /** Commits what is pending. Afterwards no commit is running and none will start. */
   async close(): Promise<void> {
     this.#timer.cancel();
+    this.#soon?.cancel();
     await this.flush();
     this.#isClosed = true;
   }
@@ -77,6 +102,7 @@ export class CommitPacer {
   /** Waits for the running commit, and starts no more. Pending changes are not committed. */
   async stop(): Promise<void> {
     this.#timer.cancel();
+    this.#soon?.cancel();
     this.#isClosed = true;
     await this.#running;
   }

@@ -181,6 +181,7 @@ export class LocalStore {
     this.pacer = new CommitPacer({
       backend,
       interval: settings.commitInterval,
+      isSoleVoter: () => this.machine.members().filter((row) => !row.isLearner).length === 1,
       timers,
       clock,
       onDurable: (point) => this.#listener?.durable(point),

@@ -124,7 +124,7 @@ export const MEMBER_FLAGS = {
     kind: "duration",
     agreement: "none",
     default: "0s",
-    help: "Longest time between two commits to the store. 0 means 5s.",
+    help: "Longest time between two commits to the store. 0 means 5s, and 100ms for a sole voter.",
     zeroIsDefault: true,
   },
   "backend-batch-limit": {
