@@ -10,7 +10,7 @@ test("fleet: the hosts start with another interface, and get their addresses lat
   const startHost = await hostNetwork(t);
   const hosts = [await startHost(1), await startHost(2)];
   const { program, args } = holdfastCommand();
-  const join = hosts.map(({ address }) => address).join();
+  const join = hosts.map(({ address }) => `http://${address}`).join();
   for (const [at, host] of hosts.entries()) {
     const other = `192.0.2.${at + 1}`;
     await host.install("holdfast", `exec ${program} ${args.join(" ")} "$@"`);

@@ -11,6 +11,9 @@
 - --host-id=$(POD_NAME)
 - --advertise-address=$(POD_NAME).$(PEERS)
 - --join=srv+_peer._tcp.$(PEERS)
+{{- if not .Values.tls.enabled }}
+- --listen-peer-urls=http://0.0.0.0:2380
+{{- end }}
 # Every replica votes, up to seven. A standby is never ready, and would block rolling updates.
 - --size=7
 # Only the first pods create the cluster, and only together. Pods that are added later

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { mkdirSync } from "node:fs";
 import { test } from "node:test";
+import { temporaryDirectory } from "../../../../test/support/harness/process.ts";
 import { readCommandLine } from "../config/command-line.ts";
 import { resolveConfig } from "../config/server-config.ts";
 import { agentSettingsOf, withAgentDefaults } from "./agent-flags.ts";
@@ -36,6 +38,20 @@ test("agent flags: explicit URLs are kept", async () => {
   assert.deepEqual(config.advertiseClientUrls, ["http://db1:2379"]);
 });
 
+test("agent flags: a new host on a network, without TLS → refused unless http:// is spelled out", async () => {
+  const directory = temporaryDirectory("agent");
+  const peerUrlsOf = async (more: string) =>
+    (await configOf(`--data-dir ${directory} --advertise-address 10.0.0.1 ${more}`))
+      .advertisePeerUrls;
+  const plain = ["http://10.0.0.1:2380"];
+  await assert.rejects(peerUrlsOf("--join 10.0.0.2"), /would have no TLS.*pki init/);
+  assert.deepEqual(await peerUrlsOf("--join http://10.0.0.2:2380"), plain);
+  assert.deepEqual(await peerUrlsOf("--listen-peer-urls http://0.0.0.0:2380"), plain);
+  assert.deepEqual(await peerUrlsOf("--cluster-secret-file s"), ["https://10.0.0.1:2380"]);
+  mkdirSync(`${directory}/member`);
+  assert.deepEqual(await peerUrlsOf("--join 10.0.0.2"), plain);
+});
+
 test("agent flags: a host that --bootstrap-hosts leaves out only joins", async () => {
   const expectOf = async (name: string): Promise<number> => {
     const line = `--join known --name ${name} --bootstrap-expect 2 --bootstrap-hosts a,b,c`;
@@ -54,7 +70,7 @@ test("agent flags: an invalid combination is rejected, naming the flag to change
     ["--join known --force-new-cluster", /holdfast disaster/],
     ["--join known --bootstrap-hosts a,b,c,d --bootstrap-expect 2", /must be from 3 to 4/],
     ["--join known --bootstrap-hosts a --bootstrap-expect 2", /must be from 1 to 1/],
-    ["--advertise-address 0.0.0.0", /cannot reach the peer URL/],
+    ["--advertise-address 0.0.0.0 --peer-auto-tls", /cannot reach the peer URL/],
   ] as const) {
     await assert.rejects(configOf(line).then(agentSettingsOf), { message }, line);
   }

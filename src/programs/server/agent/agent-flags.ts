@@ -4,6 +4,7 @@ import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { isLoopback } from "#base";
+import { pathsOf } from "#datadir";
 import { type AgentSettings, SIZE_MAX } from "#fleet";
 import { AGENT_DATA_DIRECTORY } from "#disaster";
 import { quorumSize } from "#quorum";
@@ -58,6 +59,7 @@ export async function withAgentDefaults(
     given.get("advertise-address") || hostOf(peerUrl) || (await addressToward(join, network));
   const bound = isIP(address) === 0 && address !== "localhost" ? "0.0.0.0" : address;
   if (needsPeer) {
+    if (schemeOf("peer-") === "http" && !isLoopback(address)) refusePlainPeers(settings, address);
     fill("initial-advertise-peer-urls", urlOf(schemeOf("peer-"), address, PEER_PORT));
     fill("listen-peer-urls", urlOf(schemeOf("peer-"), bound, PEER_PORT));
   }
@@ -70,6 +72,24 @@ export async function withAgentDefaults(
   }
   fill("advertise-client-urls", urlOf(schemeOf(""), address, CLIENT_PORT));
   return settings;
+}
+
+/**
+ * Refuses a plain peer port on a new host, unless the operator asked for one. Whoever reaches that
+ * port can become a member and read every key. A host that has run before is never refused.
+ */
+function refusePlainPeers(settings: Settings, address: string): void {
+  const text = (name: string): string => settings.get(name) ?? "";
+  const urls = [...readList(text("join")), ...readList(text("listen-peer-urls"))];
+  if (urls.some((url) => url.startsWith("http://")) || text("cluster-secret-file") !== "") return;
+  const { member, agentState } = pathsOf(text("data-dir"));
+  if (existsSync(member) || existsSync(agentState)) return;
+  throw new ConfigError(
+    `the peer port at ${address} would have no TLS, so anyone who reaches it could join and read ` +
+      'every key; create a secret with "holdfast pki init", and give it to every host as ' +
+      "--cluster-secret-file. To run without TLS, write http:// in --join, as in " +
+      `--join ${urlOf("http", address, PEER_PORT)}`,
+  );
 }
 
 /**

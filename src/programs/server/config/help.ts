@@ -102,7 +102,8 @@ The server's flags (holdfast --help) apply too. --name defaults to the host name
 
 Example:
 
-  holdfast agent --size 3 --bootstrap-expect 3 --join 10.0.0.1,10.0.0.2,10.0.0.3
+  holdfast agent --size 3 --bootstrap-expect 3 --join 10.0.0.1,10.0.0.2,10.0.0.3 \\
+    --cluster-secret-file cluster.secret
 `;
 }
 

@@ -50,7 +50,8 @@ test("configuration: a transition keeps the agent's http URLs; without one, plai
   };
   const moving = await agent("10.0.0.1", BOTH);
   assert.deepEqual(moving.advertisePeerUrls, ["http://10.0.0.1:2380"]);
-  assert.match(agentFindings(await agent("10.0.0.1", {}))[0]?.action ?? "", /holdfast pki init/);
+  const spelledOut = await agent("10.0.0.1", { join: "http://10.0.0.2" });
+  assert.match(agentFindings(spelledOut)[0]?.action ?? "", /holdfast pki init/);
   for (const quiet of [moving, await agent("10.0.0.1", SECRET), await agent("127.0.0.1", {})]) {
     assert.deepEqual(agentFindings(quiet), []);
   }
