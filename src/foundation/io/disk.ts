@@ -59,6 +59,13 @@ export interface Disk {
    * its files.
    */
   identify?(path: string): Promise<string | undefined>;
+  /** Creates a hard link to `source` at `target`. Absent if the implementation has no links. */
+  link?(source: string, target: string): Promise<void>;
+  /**
+   * When the file was created, as an opaque string, which a copy of the file does not share.
+   * Undefined if the file system does not record that.
+   */
+  birthOf?(path: string): Promise<string | undefined>;
   /** Total bytes that this process has read from disk rather than from the page cache. */
   fetchedBytes?(): number;
 }

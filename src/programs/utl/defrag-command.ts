@@ -1,7 +1,7 @@
 /** `defrag`: rewrites the store of a stopped member without its free pages (UT-01). */
 import { isStoreDamage } from "#backend";
 import { CliError, type CliOutput, type Flags, switchFlag } from "#cli";
-import { recordFormat } from "#datadir";
+import { linkStore, recordFormat } from "#datadir";
 import { explainFileError, hostDisk } from "#host";
 import { lineWriter } from "./log-lines.ts";
 import { withStore } from "./offline.ts";
@@ -42,6 +42,7 @@ async function defragment(flags: Flags, io: CliOutput): Promise<void> {
       log("defragmenting", { path: paths.store, "current-db-size-bytes": before });
       await backend.defragment();
       await recordFormat(hostDisk, paths, backend.compression);
+      await linkStore(hostDisk, paths.root);
       const after = backend.sizeBytes().total;
       log("finished defragmenting", {
         path: paths.store,

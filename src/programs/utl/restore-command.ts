@@ -74,7 +74,7 @@ export const restore: UtlCommand = {
     ),
     switchFlag(
       "skip-hash-check",
-      "skip the integrity check; required for a copy of etcd's db file or of a store's .mdb file",
+      "skip the integrity check; required for a copy of member/snap/db or of a store's .mdb file",
     ),
     decimalFlag("initial-memory-map-size", "accepted for compatibility and ignored"),
     decimalFlag(

@@ -69,7 +69,7 @@ export function withSnapshotState<T>(
         return await withState({ path: plainPath, name: path, revision }, use);
       }
       throw new CliError(
-        `${path} has no checksum: it is truncated, or a copy of etcd's member/snap/db; for such ` +
+        `${path} has no checksum: it is truncated, or a copy of member/snap/db; for such ` +
           "a copy, give --skip-hash-check",
       );
     }),

@@ -2,27 +2,20 @@
  * Keeps etcd from starting on Holdfast's data. etcd would mistake the WAL for its own, replay it
  * into an empty store and append to it.
  *
- * The guard is a directory at `member/snap/db`. etcd opens that path before it reads the WAL, and
- * exits. The guard moves with `member`.
+ * The guard is at `member/snap/db`. etcd opens that path before it reads the WAL, and exits. Once a
+ * member has started, the guard is a hard link to its store, so that a job which copies the file
+ * saves the data. Until then, and on a file system without links, it is a directory.
  *
  * While files are being renamed, the guard may be out of place, so the file `<data>/proxy` serves
  * as a temporary guard. etcd mistakes it for v2 proxy data, and exits. That file cannot be
  * permanent: it would keep blocking etcd after kubeadm's rollback, which replaces only `member`.
  */
-import { ignoring, parentOf } from "#base";
+import { newestSequence, storeFileOf } from "#backend";
+import { closing, errorText, ignoring, parentOf } from "#base";
 import type { Disk } from "#io";
+import { otherFormatOf } from "#snapshot";
 import { pathsOf, entryName } from "./layout.ts";
 import { writeWhole } from "./whole-file.ts";
-
-/**
- * A warning about backup jobs that copy member/snap/db. Such jobs cannot be made to fail, so they
- * would silently save nothing.
- */
-export const FILE_COPY_WARNING =
-  "under Holdfast, member/snap/db is a directory without data, so a backup job that copies it " +
-  'still succeeds but saves nothing; change such jobs to "etcdctl snapshot save", or set ' +
-  "--backup-location. Remove Gardener's etcd-backup-restore first: it takes that directory for " +
-  "corruption, and deletes the data";
 
 const GUARD_OWNER = "This data belongs to Holdfast.";
 const GUARD_NOTE = Buffer.from(
@@ -38,13 +31,50 @@ const STAND_IN = Buffer.from(
 );
 
 /**
- * Returns what `member/snap/db` is: etcd's database file, the guard directory that keeps etcd from
- * starting, or nothing.
+ * Returns what `member/snap/db` is: etcd's database file, a link to Holdfast's store or a copy of
+ * one, the guard directory, or nothing.
  */
-export async function findEtcdStore(disk: Disk, root: string): Promise<"file" | "guard" | "none"> {
+export async function findEtcdStore(
+  disk: Disk,
+  root: string,
+): Promise<"file" | "link" | "guard" | "none"> {
   const path = pathsOf(root).etcdStore;
   if (!(await disk.exists(path))) return "none";
-  return (await isDirectory(disk, path)) ? "guard" : "file";
+  if (await isDirectory(disk, path)) return "guard";
+  const format = await closing(disk.open(path, "read"), otherFormatOf);
+  return format?.isStore === true ? "link" : "file";
+}
+
+/**
+ * Makes `member/snap/db` a hard link to the store's file. Call it whenever that file is replaced,
+ * since a copy of a stale link would be an old backup. If no link can be made, it leaves the guard
+ * directory there, and returns the reason.
+ */
+export async function linkStore(disk: Disk, root: string): Promise<string | undefined> {
+  if (disk.link === undefined) return undefined;
+  const { store, etcdStore: path, snapshots } = pathsOf(root);
+  const sequence = newestSequence(await disk.list(store));
+  if (sequence === undefined) return undefined;
+  const [source, draft] = [storeFileOf(store, sequence), `${path}.tmp`];
+  const found = await findEtcdStore(disk, root);
+  if (found === "link" && (await disk.identify?.(path)) === (await disk.identify?.(source)))
+    return undefined;
+  try {
+    if (await disk.exists(draft)) await disk.remove(draft);
+    await disk.link(source, draft);
+    if (found === "guard") {
+      await beginRenames(disk, root);
+      await disk.remove(path);
+    }
+    await disk.rename(draft, path);
+  } catch (error) {
+    if (found === "link") await disk.remove(path);
+    await guardAgainstEtcd(disk, root);
+    return errorText(error);
+  }
+  await disk.syncDirectory(snapshots);
+  await endRenames(disk, root);
+  return undefined;
 }
 
 /**
@@ -71,7 +101,8 @@ export async function guardAgainstEtcd(disk: Disk, root: string): Promise<void> 
     await disk.rename(path, aside);
   }
   // The README is written last, so a guard that has one is already durable.
-  if (found !== "guard" || !(await disk.exists(`${path}/README`))) {
+  const isWhole = found === "link" || (found === "guard" && (await disk.exists(`${path}/README`)));
+  if (!isWhole) {
     try {
       await disk.makeDirectory(snapshots, 0o700);
       await disk.syncDirectory(member);

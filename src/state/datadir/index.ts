@@ -70,6 +70,7 @@ export { openNativeSnapshot } from "./native-snapshot.ts";
 export { takeStore } from "./take-store.ts";
 export { forceSingle } from "./force-single.ts";
 export { changeMembers, Replay, requestOf } from "./replay.ts";
+export { type Address, readAddress, writeAddress } from "./address-file.ts";
 export { readWhole, writeWhole } from "./whole-file.ts";
 export { WriteCheck } from "./write-check.ts";
 export { writeChunks } from "./write-chunks.ts";
@@ -80,7 +81,7 @@ export { type EtcdState, inspectEtcd, minorOf, staleMemberIn } from "./etcd/insp
 export { encodeV2Store, membershipIn } from "./etcd/v2-store.ts";
 export { ancestorsIn, readAncestors, writeAncestors } from "./ancestry.ts";
 export { addsLongName, unappliableIn } from "./etcd/unappliable.ts";
-export { FILE_COPY_WARNING, isEtcdGuard } from "./etcd-guard.ts";
+export { findEtcdStore, isEtcdGuard, linkStore } from "./etcd-guard.ts";
 export {
   storedWritesOf,
   inspectStoredWrites,

@@ -48,6 +48,8 @@ const ROWS = {
   watermarks: ["member/floors", "member", "refuses", "moves", "moves"],
   peers: ["member/peers.json", "member", "refuses", "moves", "moves"],
   forced: ["member/forced", "member", "refuses", "moves", "moves"],
+  birth: ["member/birth", "member", "refuses", "moves", "moves"],
+  address: ["member/address.json", "server", "refuses", "moves", "moves"],
   replacedBy: ["member/replaced-by.json", "server", "refuses", "moves", "moves"],
   compat: ["member/compat", "datadir", "refuses", "moves", "moves"],
   replica: ["member/replica.json", "member", "refuses", "keeps", "moves"],

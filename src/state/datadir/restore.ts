@@ -250,7 +250,7 @@ async function checkFile(
     if (hasChecksum) return;
     throw new DataDirectoryError(
       "snapshot missing hash but --skip-hash-check=false\n" +
-        "If the file is a copy of etcd's member/snap/db, restore it with " +
+        "If the file is a copy of member/snap/db, restore it with " +
         "`holdfast utl snapshot restore --skip-hash-check`.",
     );
   } catch (error) {

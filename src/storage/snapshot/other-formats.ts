@@ -55,7 +55,7 @@ const SIGNATURES: readonly (readonly [number, string, OtherFormat])[] = [
     "dec0efbe",
     {
       description: "the LMDB store of a Holdfast data directory",
-      advice: "start a member on the whole directory, or run `holdfast disaster` on it",
+      advice: "restore it with `holdfast utl snapshot restore --skip-hash-check`",
       isStore: true,
     },
   ],

@@ -65,7 +65,7 @@ async function hostOf(t: TestContext) {
     return (await run("sh", ["-ec", list], { cwd: dataDirectory })).stdout;
   };
 
-  const assertRefused = async (reason = /snap\/db: is a directory/): Promise<void> => {
+  const assertRefused = async (reason = /invalid database/): Promise<void> => {
     const before = await contents();
     assert.match(before, /\.wal$/m);
     for (const series of SERIES) {
@@ -101,7 +101,7 @@ test("etcd on a Holdfast directory: young, exported and imported, or restored â†
   const url = `http://127.0.0.1:${ports.peer}`;
   const identity = [`--initial-cluster=default=${url}`, `--initial-advertise-peer-urls=${url}`];
   await utl(["snapshot", "restore", snapshot, ...identity]);
-  await assertRefused();
+  await assertRefused(/snap\/db: is a directory/);
   await serve("holdfast");
 });
 
@@ -130,7 +130,7 @@ test(`etcd on a directory of ${PREVIOUS} that this version opened â†’ exits; ${P
   await (await serve("holdfast")).stop();
   await assertRefused();
   await (await serve("holdfast", { root })).stop();
-  await assertRefused();
+  await assertRefused(/invalid database|snap\/db: is a directory/);
   await utl(["export-to-etcd"], root);
   await serve("etcd");
 });

@@ -226,7 +226,7 @@ test("kubeadm.md: a cluster that begins on etcd", { skip }, async (t) => {
       second.sh(`sed 's|image: .*|image: ${image}|' ${MANIFEST} >/etc/kubernetes/etcd.new
         mv /etc/kubernetes/etcd.new ${MANIFEST}`);
     await setImage(`registry.k8s.io/etcd:${ETCD_TAG}`);
-    await second.until("grep -r 'member/snap/db: is a directory' /var/log/pods");
+    await second.until("grep -r 'invalid database' /var/log/pods");
     t.diagnostic((await first.try(page("Check it"))).stdout);
     await setImage(`${REPOSITORY}/etcd:${TAG}`);
     assert.deepEqual(await voters(second), members);

@@ -190,7 +190,7 @@ export const MISHAPS: Steps = {
       await site.sh(`host stop h${host}`);
       const before = await site.sh(sums);
       const said = await site.sh(`host run h${host} timeout 60 ${etcd} 2>&1 || true`);
-      if (!said.includes("db: is a directory") || (await site.sh(sums)) !== before) {
+      if (!/invalid database|db: is a directory/.test(said) || (await site.sh(sums)) !== before) {
         throw new Violation("etcd refuses the data, and changes nothing", said.slice(-2_000));
       }
       await site.start([host]);

@@ -136,6 +136,11 @@ export const SYNCS_WITHOUT_MUTANT: readonly { file: string; search: string; reas
     reason: "Paces write-back. The caller syncs the finished copy.",
   },
   {
+    file: `${DATA}/etcd-guard.ts`,
+    search: "await disk.syncDirectory(snapshots);",
+    reason: "The simulated disk has no hard links. The next start renews a link that was lost.",
+  },
+  {
     file: `${DATA}/snapshot-inbox.ts`,
     search: "file.sync()",
     reason: "Paces write-back. takeStore syncs the file, and a start discards what was received.",

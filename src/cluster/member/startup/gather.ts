@@ -46,6 +46,7 @@ import { LogLost, type RaftLogFound, readRaftLog, StoreBehindLog } from "./log-r
 import { openStore } from "./open-store.ts";
 import type { Opening, OpenMemberOptions, Recovery } from "./options.ts";
 import { queryPeersUntil } from "./query-peers.ts";
+import { renewStoreLink } from "./store-link.ts";
 
 const NO_RESPONSES: EmptyStartFacts = { related: [], bootstrap: undefined };
 
@@ -184,7 +185,11 @@ async function openLocalStore(
   const { paths } = options;
   await compressImported(backend, options.logger);
   migrateAuthMode(backend);
-  const onRewritten = (): Promise<void> => recordFormat(options.disk, paths, backend.compression);
+  const onRewritten = async (): Promise<void> => {
+    await recordFormat(options.disk, paths, backend.compression);
+    // If the store is lost, the link may be its last copy. Keep it until the member can start.
+    if (backend.applied.index > 0) await renewStoreLink(options);
+  };
   await onRewritten();
   if (backend.compression === "active") options.logger.info("value compression is on");
   else if (backend.compression === "inactive") {

@@ -1,9 +1,8 @@
 /**
  * Lets a removed member rejoin under a new ID that the cluster has registered for its peer URL.
  *
- * This happens in two cases. Some etcd start scripts remove and re-add a member unless
- * `member/snap/db` is a regular file, so with Holdfast they do it at every start. A new ID is also
- * registered if the member's host once started without its data volume.
+ * This happens if a start script has removed and re-added the member, or if the member's host once
+ * started without its data volume.
  */
 import { formatId, writeRejoin } from "#datadir";
 import { planNewRegistration } from "#recovery";
@@ -34,10 +33,9 @@ export async function takeNewRegistration(
     plan.permit,
     member.fleet.writes.all().committed,
   );
-  logger.warn(
-    "this member was removed and added again; moving its data aside and rejoining. If a " +
-      "start script did that because member/snap/db is not a file, make it test with -e, not -f",
-    { "old-member-id": formatId(id), "member-id": formatId(plan.note.id) },
-  );
+  logger.warn("this member was removed and added again; moving its data aside and rejoining", {
+    "old-member-id": formatId(id),
+    "member-id": formatId(plan.note.id),
+  });
   return true;
 }

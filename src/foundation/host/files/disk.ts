@@ -277,6 +277,12 @@ export const hostDisk: Disk = {
     const file = await fs.promises.stat(path, { bigint: true }).catch(isGone);
     return file && `${file.dev}.${file.ino}`;
   },
+  link: (source, target) => fs.promises.link(source, target),
+  async birthOf(path) {
+    const { birthtimeNs, ctimeNs } = await fs.promises.stat(path, { bigint: true });
+    // Where there is no birth time, Node.js reports zero or the time of the last change.
+    return birthtimeNs === 0n || birthtimeNs === ctimeNs ? undefined : String(birthtimeNs);
+  },
   // `fsRead` is ru_inblock of getrusage(2), which counts blocks of 512 bytes.
   fetchedBytes: () => 512 * process.resourceUsage().fsRead,
 };

@@ -24,8 +24,8 @@ export function needsInitialCluster(
   const paths = pathsOf(config.dataDirectory, config.walDirectory);
   const { peers, etcdStore, journal, oldRecovery, rejoin } = paths;
   if ([peers, journal, oldRecovery, rejoin].some((path) => existsSync(path))) return false;
-  // A file at the path of etcd's database is etcd's data. A directory there is not: Holdfast
-  // creates it to keep etcd from starting on this data directory.
+  // A file at the path of etcd's database is data. A directory there is not: Holdfast creates it to
+  // keep etcd from starting on this data directory.
   if (existsSync(etcdStore) && !statSync(etcdStore).isDirectory()) return false;
   try {
     return !readdirSync(paths.wal).some((name) => name.endsWith(".wal"));

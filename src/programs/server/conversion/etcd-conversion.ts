@@ -7,7 +7,6 @@ import {
   type DataPlace,
   DataDirectoryError,
   type EtcdState,
-  FILE_COPY_WARNING,
   formatId,
   importEtcd,
   inspectEtcd,
@@ -62,7 +61,6 @@ export async function convert(
     "wal-entries": state.entries.length,
     "etcd-files": `*${suffix}`,
   });
-  logger.warn(FILE_COPY_WARNING);
   if (state.hasV2Keys) {
     logger.warn("keys of etcd's v2 API were not imported; they remain in etcd's files", {
       "etcd-files": `*${suffix}`,

@@ -4,7 +4,6 @@
  */
 import { resolve } from "node:path";
 import { humanBytes, shellWord } from "#base";
-import { FILE_COPY_WARNING } from "#datadir";
 import type { TriedStart } from "#server/import-checks";
 import type { TriedOptions } from "#server/migration";
 import type { Migrated, Trial } from "./trial.ts";
@@ -75,7 +74,6 @@ export function reportOf(trial: Trial, given: Given): Report {
       ...walWarnings(given),
       ...dataWarnings(trial),
       ...sizeWarnings(trial, given),
-      FILE_COPY_WARNING,
     ],
     notCompared: [
       ...trial.notCompared,

@@ -69,7 +69,7 @@ const REMOVABLE_KEYS_SHARE = 2 / 3;
 
 export interface LocalStoreOptions {
   readonly directory: string;
-  /** Called after a defragmentation, which may have changed the format of the store. */
+  /** Called after a defragmentation, which replaces the store's file and may change its format. */
   readonly onRewritten?: () => Promise<void>;
   readonly settings: {
     readonly quotaBytes: number;
@@ -377,9 +377,16 @@ export class LocalStore {
     const before = this.backend.sizeBytes();
     await this.pacer.flush();
     const startMs = this.#options.clock.monotonicMs();
-    await this.backend.defragment();
-    this.defragBlockingSeconds.observe((this.#options.clock.monotonicMs() - startMs) / 1_000);
-    await this.#options.onRewritten?.();
+    // The view keeps the old file open until `onRewritten` has removed its last link. Only then can
+    // the backend free its space gradually.
+    const view = this.backend.openReadView();
+    try {
+      await this.backend.defragment();
+      this.defragBlockingSeconds.observe((this.#options.clock.monotonicMs() - startMs) / 1_000);
+      await this.#options.onRewritten?.();
+    } finally {
+      view.close();
+    }
     const after = this.backend.sizeBytes();
     this.#options.logger.info("finished defragmenting", {
       "size-before-bytes": before.total,
