@@ -198,6 +198,11 @@ export class RollbackDetector {
     return this.#votes.missing;
   }
 
+  /** The voters that the first election of an empty cluster waits for. */
+  get missingFounders(): readonly bigint[] {
+    return this.#votes.missingFounders;
+  }
+
   /**
    * Checks for a disk rollback, by comparing this member's disk with the progress (`watermark`)
    * that it recorded in its witness file, outside the data directory. Ignores a watermark that

@@ -61,3 +61,19 @@ test("VoteGuard, strict: the peer has logged a third voter → the member names 
   guard.compared({ ...emptyRaftMessage(), ...peer.describe(), from: 2n });
   assert.deepEqual(guard.missing, [3n]);
 });
+
+test("VoteGuard, bootstrap: an etcd voter → it is awaited until it campaigns with an empty log", () => {
+  const guard = new VoteGuard({
+    ...{ id: 1n, bootEpoch: { epoch: 1, nonce: 1, base: 0 }, nowMs: 0, waitMs: () => 0 },
+    protection: "detect",
+    beganEmpty: true,
+    view: () => ({ term: 1, lastTerm: 1, lastIndex: 3 }),
+    voterLists: () => [{ index: 3, voters: THREE }],
+    others: () => [2n, 3n].map((id) => ({ id, isVoter: true })),
+  });
+  guard.compared({ ...emptyRaftMessage(), from: 2n });
+  assert.equal(guard.mayHelpElect({ ...CANDIDATE, from: 3n }), true, "etcd with data gets a vote");
+  assert.deepEqual([guard.missingFounders, guard.mayCampaign], [[3n], false]);
+  assert.equal(guard.mayHelpElect({ ...CANDIDATE, from: 3n, logTerm: 1, index: 3 }), true);
+  assert.deepEqual([guard.missingFounders, guard.mayCampaign], [[], true]);
+});

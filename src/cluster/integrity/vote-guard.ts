@@ -28,7 +28,10 @@ interface Compared extends Position {
 export interface VoteGuardOptions {
   readonly id: bigint;
   readonly bootEpoch: BootEpoch;
+  /** Read at each use, because it can change. */
   readonly protection: RollbackProtection;
+  /** Whether the member's cluster was bootstrapped without data, as opposed to restored. */
+  readonly beganEmpty?: boolean;
   /** Start time, on the monotonic clock that `tick` receives. */
   readonly nowMs: number;
   /** How long after startup to wait for this peer's handshake response, in `detect` mode. */
@@ -49,6 +52,9 @@ export interface VoteGuardOptions {
  */
 const SURVIVOR_TICKS = 200;
 
+/** The term of the entries that a bootstrap writes. Every leader has a later term. */
+const BOOTSTRAP_TERM = 1;
+
 function isUpToDate(own: Position, { lastTerm, lastIndex }: Position): boolean {
   return own.lastTerm > lastTerm || (own.lastTerm === lastTerm && own.lastIndex >= lastIndex);
 }
@@ -62,6 +68,8 @@ export class VoteGuard {
   readonly #options: VoteGuardOptions;
   /** The peers whose handshake is done. */
   readonly #compared = new Map<bigint, Compared>();
+  /** The etcd members, which make no handshake, that have campaigned with a bootstrap's log. */
+  readonly #emptyEtcds = new Set<bigint>();
   #ticks = 0;
   #nowMs: number;
   #isVotingAllowed = false;
@@ -131,8 +139,21 @@ export class VoteGuard {
     return this.#isVotingAllowed;
   }
 
+  /**
+   * The voters that must respond before this member helps to create an empty cluster. Any of them
+   * may have the data of an existing cluster, since a host without its volume looks like a new one.
+   */
+  get missingFounders(): readonly bigint[] {
+    const { id: self, beganEmpty, view, voterLists } = this.#options;
+    if (beganEmpty !== true || view().lastTerm > BOOTSTRAP_TERM) return [];
+    const hasResponded = (id: bigint): boolean =>
+      id === self || this.#compared.has(id) || this.#emptyEtcds.has(id);
+    return (voterLists().at(-1)?.voters ?? []).filter((id) => !hasResponded(id));
+  }
+
   /** Whether this member may campaign, which is whenever it could vote for itself in a new term. */
   get mayCampaign(): boolean {
+    if (this.missingFounders.length > 0) return false;
     if (this.mayVote) return true;
     // A sole voter has no peer to check its disk against, so it may campaign. Unlike `mayVote`,
     // this result is not cached: a member that replays its log from the start briefly appears to be
@@ -153,8 +174,12 @@ export class VoteGuard {
   }
 
   /** Whether to accept a vote request or a MsgTimeoutNow. */
-  mayHelpElect({ type, term, logTerm, index }: Message): boolean {
+  mayHelpElect({ type, from, term, logTerm, index, note }: Message): boolean {
     if (type === MessageType.TIMEOUT_NOW) return this.mayCampaign;
+    if (logTerm <= BOOTSTRAP_TERM) {
+      if (note === undefined && this.missingFounders.includes(from)) this.#emptyEtcds.add(from);
+      if (this.missingFounders.length > 0) return false;
+    }
     const candidate = { term, lastTerm: logTerm, lastIndex: index };
     return this.#isBestSurvivor(candidate) && (this.mayVote || this.#mayVoteAt(candidate));
   }

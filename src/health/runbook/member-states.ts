@@ -307,6 +307,37 @@ export const MEMBER_STATES = {
       ),
   ),
   /**
+   * A member without data is waiting for every member of `--initial-cluster` before it helps to
+   * create a cluster. See [Bootstrap](docs/operating/cluster.md#bootstrap).
+   */
+  "bootstrap-pending": related(
+    { explains: ["outage"] },
+    ({ missing }: Facts<{ missing: readonly string[] }>) =>
+      warning(
+        `it has no data, and creates no cluster until ${list(missing)} responds, which may have ` +
+          "the data of an existing one",
+        "the cluster does not serve",
+        "start every member of --initial-cluster. If this member had data, stop it and mount " +
+          "its volume. To create a cluster without those hosts, take them out of " +
+          "--initial-cluster on all members, and start these with empty data directories",
+      ),
+  ),
+  /**
+   * A member's data directory is a copy, which may lack writes that the member has acknowledged.
+   * See [Move or copy a member](docs/operating/one-member.md#move-or-copy-a-member).
+   */
+  "copied-directory": related(
+    { explains: ["outage"] },
+    ({ name, missing, path }: Facts<{ missing: readonly string[]; path: string }>) =>
+      warning(
+        "its data directory is a copy, so it does not vote until it is confirmed current by " +
+          (list(missing) || "its peers"),
+        "the cluster may be unable to elect a leader",
+        `start those members; if they are lost, and ${name} has not run since the copy was ` +
+          `made, delete ${path} and restart ${name}. An older copy can lose acknowledged writes`,
+      ),
+  ),
+  /**
    * A member's store is corrupt or has diverged from the majority, and is being replaced
    * automatically. See [Recover one member](docs/operating/one-member.md).
    */

@@ -132,6 +132,8 @@ export class SimulatedDisk implements Disk {
   capacityBytes: number;
   /** Allows renames between directories. Such a rename is atomic, and syncs both at once. */
   renamesAcrossDirectories = false;
+  /** The creation time of every file. Change it to make the disk a copy of itself. */
+  birth: string | undefined;
   /** The number of crashes so far. Files opened before the latest crash are unusable. */
   epoch = 0;
   /** Operations by kind, to choose moments for faults. */
@@ -330,6 +332,7 @@ export class SimulatedDisk implements Disk {
       remove: async (path) => alive().remove(path),
       syncDirectory: async (directory) => alive().syncDirectory(directory),
       readFile: async (path) => alive().readFile(path),
+      ...(this.birth !== undefined && { birthOf: async () => alive().birth }),
     };
   }
 

@@ -234,6 +234,7 @@ function openMembership(replication: Replication): Membership {
     ...parts,
     ...{ name, place, discovery, tokenId, onReplaced, onRemoved },
     boot: recovered.boot,
+    beganEmpty: recovered.origin === "empty",
     knownPeers: recovered.knownPeers,
     pacer: recovered.maintenancePacer,
     unapplied: recovered.log.entries,

@@ -2,16 +2,18 @@
  * Starts a new boot epoch, which is a counter on disk that grows at each start of the member. Peers
  * remember it, so they notice if this member's disk is rolled back.
  */
-import { parentOf } from "#base";
+import { ignoring, parentOf } from "#base";
 import {
   EMPTY_DATA_DIRECTORY,
   nextBootEpoch,
   readWalWrites,
   readWatermarks,
+  readWhole,
   type StoredBootEpoch,
   withLoss,
   writeBootEpoch,
   writeRejoin,
+  writeWhole,
 } from "#datadir";
 import { type Lineage, permitWithoutData } from "#lineage";
 import { type JoinMode, rejoinNote } from "#recovery";
@@ -77,7 +79,30 @@ export async function beginBootEpoch(
   const witness = await openWitness(opening);
   const walWrites = isDamaged ? undefined : await orphanedWrites(opening, next, log);
   const acceptsLoss = acceptsRollback;
-  return { paths, stored, watermarks: watermarks ?? [], rejoin, witness, acceptsLoss, walWrites };
+  const copyBirth = await birthOfCopy(opening, isForced);
+  const found = { watermarks: watermarks ?? [], witness, walWrites, copyBirth };
+  return { paths, stored, rejoin, acceptsLoss, ...found };
+}
+
+/**
+ * Returns the creation time of `member/` if it differs from the recorded one, which shows that the
+ * directory is a copy. Records it at the first start, and when an operator has accepted the data.
+ */
+async function birthOfCopy(
+  { disk, paths, logger }: Opening,
+  isAccepted: boolean,
+): Promise<string | undefined> {
+  const birth = await disk.birthOf?.(paths.member);
+  if (birth === undefined) return undefined;
+  const recorded = (await readWhole(disk, paths.birth))?.toString();
+  if (recorded === birth) return undefined;
+  if (recorded && !isAccepted) {
+    logger.info("this data directory is a copy; its peers must confirm that it is current");
+    return birth;
+  }
+  // A member must start on a full disk, so that space can be freed.
+  await writeWhole(disk, paths.birth, Buffer.from(birth)).catch(ignoring("ENOSPC"));
+  return undefined;
 }
 
 function logDiskError({ logger }: Opening, path: string): (error: string) => void {

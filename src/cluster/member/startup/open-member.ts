@@ -6,7 +6,7 @@
  *            between two attempts changes nothing.
  */
 import { assert } from "#base";
-import { entryName, writeRejoin } from "#datadir";
+import { DataDirectoryError, entryName, findEtcdStore, writeRejoin } from "#datadir";
 import type { EventLog } from "#integrity";
 import { sleep } from "#io";
 import type { PeerReport } from "#peer-api";
@@ -131,9 +131,22 @@ async function act(
       return create(facts, decision.force, { kind: "join", ...decision.rejoin });
     case "empty": {
       const mode = await opening.startMode(decision.how, facts.related);
+      if (mode.kind === "bootstrap") await refuseIfHadData(facts);
       return mode.kind === "version-adopted" ? mode : create(facts, decision.force, mode);
     }
   }
+}
+
+/** Refuses to create an empty cluster in a directory that shows that it has held a cluster's data. */
+async function refuseIfHadData({ own, recovery: { disk, paths } }: Gathered): Promise<void> {
+  const hasStoreFile = (await findEtcdStore(disk, paths.root)) === "link";
+  if (own === undefined && !hasStoreFile) return;
+  const source = hasStoreFile ? `${paths.etcdStore} with --skip-hash-check` : "a backup";
+  throw new DataDirectoryError(
+    `${paths.root} has held a member's data, but its store and its WAL are missing, and no other ` +
+      `member responds; put them back, start the other members, or restore ${source}. To create ` +
+      `an empty cluster instead, remove ${paths.member}`,
+  );
 }
 
 /**

@@ -15,6 +15,7 @@ import {
   withLoss,
   writeBootEpoch,
   writeRejoin,
+  writeWhole,
 } from "#datadir";
 import {
   type IncarnationFilter,
@@ -28,7 +29,7 @@ import type { PeerMember, PeerNetwork } from "#peer-api";
 import { type Evidence, NONE } from "#raft";
 import { writesText } from "#runbook";
 import type { Message, Watermark } from "#wire";
-import { BLOCKED_REPEAT_MS, CONTACT_HEARTBEATS, REPLACE_RETRY_MS } from "../common/limits.ts";
+import { CONTACT_HEARTBEATS, REPLACE_RETRY_MS } from "../common/limits.ts";
 import type { OwnWrites } from "../log/own-writes.ts";
 import type { Driver } from "../replication/driver.ts";
 import type { MemberSettings } from "../common/settings.ts";
@@ -51,6 +52,14 @@ import type { RaftStatus } from "../replication/raft-status.ts";
 
 /** A replacement that takes longer than this many election timeouts is reported as blocked. */
 const BLOCKED_TIMEOUTS = 4;
+/** A wait for handshakes that takes longer than this many election timeouts is reported. */
+const AWAITED_TIMEOUTS = 5;
+
+type AwaitedVoters = { readonly ids: readonly bigint[] } & (
+  | { readonly reason: "bootstrap" | "strict" }
+  /** `path` is the file whose removal ends the wait. */
+  | { readonly reason: "copy"; readonly path: string }
+);
 
 /**
  * The inputs to disk rollback detection that were read at startup. They include the boot epoch,
@@ -63,6 +72,8 @@ export interface BootState {
   readonly rejoin: Rejoin | undefined;
   /** Whether an operator has agreed to discard the writes that the member has at this start. */
   readonly acceptsLoss?: boolean;
+  /** If the directory is a copy that no leader has vouched for yet, its creation time. */
+  readonly copyBirth?: string | undefined;
   /** The writes in the WAL, if the WAL survived the loss of its data directory. */
   readonly walWrites?: Lineage | undefined;
   /**
@@ -78,6 +89,8 @@ export interface RollbackRecoveryOptions
   extends Omit<RejoinCompletionOptions, "rejoin" | "dataDirectory"> {
   readonly clusterId: bigint;
   readonly boot: BootState;
+  /** Whether the member's cluster was bootstrapped without data, as opposed to restored. */
+  readonly beganEmpty?: boolean;
   /** The members in peers.json, including this one. */
   readonly knownPeers: readonly PeerMember[];
   readonly settings: MemberSettings;
@@ -108,6 +121,7 @@ export class RollbackRecovery {
   readonly #startedAtMs: number;
   /** The writes that an operator has agreed to discard. */
   readonly #shown: Lineage | undefined;
+  #copyBirth: string | undefined;
   #state: RecoveryState = { name: "healthy" };
   #nowMs: number;
   #steppedAtMs = Number.NEGATIVE_INFINITY;
@@ -128,11 +142,16 @@ export class RollbackRecovery {
     this.#shown = boot.acceptsLoss === true ? options.writes.all().logged : undefined;
     this.#bootEpoch = withBoot(boot.stored, raft.lastIndex);
     const view = (): RollbackDetectorView => this.#view();
+    this.#copyBirth = boot.copyBirth;
+    const isStrict = (): boolean => settings.rollbackProtection === "strict" || this.#isCopyInDoubt;
     const detector = new RollbackDetector({
       id,
       bootEpoch: this.#bootEpoch,
       watermarks: boot.watermarks,
-      protection: settings.rollbackProtection,
+      get protection() {
+        return isStrict() ? "strict" : "detect";
+      },
+      beganEmpty: options.beganEmpty === true,
       nowMs,
       waitMs: (other) => this.#handshakeWaitMs(other),
       view,
@@ -213,12 +232,46 @@ export class RollbackRecovery {
   }
 
   /**
-   * The voters whose handshake `strict` rollback protection is waiting for. Undefined until the
-   * wait has lasted BLOCKED_REPEAT_MS.
+   * The voters whose handshake this member is waiting for, and why. Undefined until the wait has
+   * lasted AWAITED_TIMEOUTS election timeouts.
    */
-  get awaited(): readonly bigint[] | undefined {
-    const isLong = this.#nowMs - this.#startedAtMs >= BLOCKED_REPEAT_MS;
-    return isLong && this.detector.isSuspect ? this.detector.missing : undefined;
+  get awaited(): AwaitedVoters | undefined {
+    const { settings, boot } = this.#options;
+    const isLong = this.#nowMs - this.#startedAtMs >= AWAITED_TIMEOUTS * settings.electionTimeoutMs;
+    if (!isLong || !this.detector.isSuspect) return undefined;
+    const { missing, missingFounders } = this.detector;
+    if (missingFounders.length > 0) return { reason: "bootstrap", ids: missingFounders };
+    if (settings.rollbackProtection === "strict") return { reason: "strict", ids: missing };
+    return this.#isCopyInDoubt
+      ? { reason: "copy", ids: missing, path: boot.paths.birth }
+      : undefined;
+  }
+
+  /* A copied directory */
+
+  /**
+   * Whether the directory is a copy, which may be old, and needs `strict` protection. That would
+   * wait forever for an etcd member, so every other voter must be known to run Holdfast.
+   */
+  get #isCopyInDoubt(): boolean {
+    if (this.#copyBirth === undefined) return false;
+    const { boot, network } = this.#options;
+    const runsHoldfast = (id: bigint): boolean =>
+      network.releaseOf(id)?.version !== "" &&
+      boot.watermarks.some((one) => one.id === id && one.epoch > 0);
+    return this.#others().every(({ id, isVoter }) => !isVoter || runsHoldfast(id));
+  }
+
+  /**
+   * Accepts a copy once its log has an entry of the current leader. It then has every write of the
+   * earlier terms, and the handshake with that leader has covered the current term.
+   */
+  async #acceptCopy(birth: string): Promise<void> {
+    const { raft, disk, boot, logger } = this.#options;
+    if (!raft.hasLeader || raft.lastTerm !== raft.term) return;
+    await writeWhole(disk, boot.paths.birth, Buffer.from(birth));
+    this.#copyBirth = undefined;
+    logger.info("the cluster has confirmed that this copied data directory is current");
   }
 
   /* What the detector reads and sends */
@@ -358,6 +411,7 @@ export class RollbackRecovery {
   async #work(state: RecoveryState): Promise<RecoveryState | undefined> {
     switch (state.name) {
       case "healthy":
+        if (this.#copyBirth !== undefined) await this.#acceptCopy(this.#copyBirth);
         return void (await this.#rejoin.step());
       case "recording":
         await this.#bootRecorded;

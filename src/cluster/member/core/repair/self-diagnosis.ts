@@ -71,8 +71,13 @@ export class SelfDiagnosis {
     const { name, place, rollback } = this.#options;
     if (rollback.state.name !== "healthy") return undefined;
     if (rollback.awaitsPromotion) return diagnose("rejoining", { name });
-    const missing = rollback.awaited?.map((id) => this.#nameOf(id));
-    return missing && diagnose("rollback-check-pending", { name, place, missing });
+    const { awaited } = rollback;
+    if (awaited === undefined) return undefined;
+    const missing = awaited.ids.map((id) => this.#nameOf(id));
+    if (awaited.reason === "copy")
+      return diagnose("copied-directory", { name, missing, path: awaited.path });
+    if (awaited.reason === "bootstrap") return diagnose("bootstrap-pending", { name, missing });
+    return diagnose("rollback-check-pending", { name, place, missing });
   }
 
   #lostData(): Finding | undefined {
@@ -111,7 +116,8 @@ export class SelfDiagnosis {
 
   #nameOf(id: bigint): string {
     const members = this.#options.state.current.machine.members();
-    return members.find((member) => member.id === id)?.name || formatId(id);
+    const row = members.find((member) => member.id === id);
+    return row?.name || row?.peerUrls[0] || formatId(id);
   }
 
   /** Logs each fault when it begins, periodically while it lasts, and when it ends. */
@@ -132,7 +138,7 @@ export class SelfDiagnosis {
       logger[severity === "error" ? "error" : "warn"](findingText(fault), {
         state,
         ...(refusals.length > 0 && { refusals }),
-        ...(awaited !== undefined && { missing: awaited.map(formatId) }),
+        ...(awaited !== undefined && { missing: awaited.ids.map(formatId) }),
       });
     }
   }
