@@ -88,7 +88,10 @@ export interface HostedMember {
   close(): Promise<void>;
 }
 
-export type FoundBackups = Pick<HostReport, "backups" | "backupsError" | "newest">;
+export type FoundBackups = Pick<
+  HostReport,
+  "backups" | "backupsError" | "missingBackups" | "newest"
+>;
 
 export interface MemberHost {
   /** Starts the member. Rejects with NothingToResume, RestoreWithdrawn, or a fatal error. */

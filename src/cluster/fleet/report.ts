@@ -83,6 +83,8 @@ export const HOST_REPORT = object({
    * no host creates an empty cluster.
    */
   backupsError: string.optional(),
+  /** --initial-restore-from, if it holds no backups and is not also --backup-location. */
+  missingBackups: string.optional(),
   /** The newest state in the host's backups. */
   newest: HOST_BACKUPS.optional(),
   /** One peer URL of each host that this host reaches. */

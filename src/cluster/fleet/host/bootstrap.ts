@@ -7,8 +7,8 @@
  * when it sees the candidate still empty and with a new ticket, which makes the old ticket
  * unusable. Creating two clusters would therefore take twice --bootstrap-expect hosts.
  *
- * A fleet can grow that large. So no host votes or bootstraps while enough listed hosts are
- * unreachable to have created a cluster by themselves.
+ * A host without its volume looks like a new one. So no host votes for an empty cluster, or creates
+ * one, while any listed host is unreachable.
  */
 import { compareKeys } from "#base";
 import { quorumSize } from "#quorum";
@@ -123,6 +123,14 @@ function chooseCandidate(self: HostReport, others: readonly HostReport[]): Boots
         "--backup-location",
     );
   }
+  const expecting = all.find(({ missingBackups }) => missingBackups !== undefined);
+  if (expecting !== undefined && lowest.backups !== "restorable") {
+    return wait(
+      `not creating an empty cluster, because ${expecting.name} finds no backups in ` +
+        `--initial-restore-from ${expecting.missingBackups}; check the location and its mount, ` +
+        "or remove the flag",
+    );
+  }
   const expected = Math.max(quorumSize(hosts.length), ...hosts.map((host) => host.bootstrapExpect));
   if (hosts.length < expected) {
     const found = `waiting for ${expected} hosts to bootstrap; found ${namesOf(hosts)}`;
@@ -130,11 +138,11 @@ function chooseCandidate(self: HostReport, others: readonly HostReport[]): Boots
     const notes = hasOutsiders ? ["hosts outside --voter-zones do not count"] : [];
     return wait([found, ...notes, ...duplicatesAmong(all).map(duplicateText)].join("; "));
   }
-  const refusal = unseenHosts(self, all);
+  const refusal = unseenHosts(self, all, lowest.backups === "restorable");
   if (refusal !== undefined) return wait(`not creating a cluster, because ${refusal}`);
   const choice =
     lowest.backups === "restorable"
-      ? chooseRestorer([lowest, ...rest], all, self.bootstrapExpect === 1 ? [] : silentAmong(all))
+      ? chooseRestorer([lowest, ...rest], all, silentAmong(all))
       : { host: lowest };
   if ("refusal" in choice) return wait(`not restoring the cluster, because ${choice.refusal}`);
   const first = choice.host;
@@ -165,12 +173,15 @@ function chooseCandidate(self: HostReport, others: readonly HostReport[]): Boots
 }
 
 /**
- * Returns a reason to wait if enough hosts are unreachable that they may already have a cluster.
+ * Returns a reason to wait if unreachable hosts may have a cluster. One host that may have data
+ * prevents an empty cluster. A restore waits only for as many as could have created a cluster.
  */
-function unseenHosts(self: HostReport, all: readonly HostReport[]): string | undefined {
+function unseenHosts(
+  self: HostReport,
+  all: readonly HostReport[],
+  isRestore: boolean,
+): string | undefined {
   const { bootstrapExpect, unresolved = [] } = self;
-  // With --bootstrap-expect=1 the operator asks for a cluster before any other host runs.
-  if (bootstrapExpect === 1) return undefined;
   if (unresolved.length > 0) {
     return (
       `${unresolved.join(", ")} of --join has not resolved yet, and its hosts may ` +
@@ -178,9 +189,10 @@ function unseenHosts(self: HostReport, all: readonly HostReport[]): string | und
     );
   }
   const silent = silentAmong(all);
-  if (silent.length < bootstrapExpect) return undefined;
+  if (silent.length < (isRestore ? bootstrapExpect : 1)) return undefined;
   return (
-    `${silent.length} hosts of --join do not respond and may already have a cluster ` +
+    `${silent.length === 1 ? "a host of --join does" : `${silent.length} hosts of --join do`} ` +
+    "not respond and may already have a cluster " +
     `(${[...new Set(silent)].sort().join(", ")}); start them, or take them out of --join`
   );
 }

@@ -46,6 +46,12 @@ test("BackupProbe: a location that hangs or fails is never reported as empty", a
   assert.deepEqual(await settle(true), { backups: "restorable", newest: NEWEST });
 });
 
+test("BackupProbe: nothing to restore, in a location of its own → the location is reported", async () => {
+  const { probe, settle } = setUp("/unmounted", "");
+  probe.find();
+  assert.deepEqual(await settle(false), { backups: "none", missingBackups: "/unmounted" });
+});
+
 test("BackupProbe: backups only in --backup-location are found, and a slow listing is repeated rarely", async () => {
   const { clock, checks, probe, settle } = setUp("/old", "s3://b/p");
   probe.find();

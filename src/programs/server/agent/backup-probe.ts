@@ -78,7 +78,11 @@ export class BackupProbe {
     const at = async (text: string) => (text === "" ? undefined : describe(text));
     const newest = await at(restoreFrom);
     const own = location === restoreFrom ? undefined : await at(location);
-    if (newest === undefined) return own ? { backups: "found", newest: own } : { backups: "none" };
+    if (newest === undefined) {
+      if (own !== undefined) return { backups: "found", newest: own };
+      const isMissing = restoreFrom !== "" && restoreFrom !== location;
+      return isMissing ? { backups: "none", missingBackups: restoreFrom } : { backups: "none" };
+    }
     if (own === undefined || !(hasLaterWrites(own, newest) || (await isSnapshotFile(restoreFrom))))
       return { backups: "restorable", newest };
     const refusal =

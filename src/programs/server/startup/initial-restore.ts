@@ -67,9 +67,9 @@ export async function hasClusterToRejoin(config: ServerConfig, logger: Logger): 
 }
 
 /**
- * Restores the data directory from --initial-restore-from, or does nothing if there are no backups.
- * Fails if backups exist but cannot be restored, since an empty cluster in place of the lost one
- * would be worse than none.
+ * Restores the data directory from --initial-restore-from. Fails if that is impossible, since an
+ * empty cluster in place of the lost one would be worse than none. The exception is an empty
+ * location that is also --backup-location, as at a first install.
  *
  * Only a single-member cluster may restore, because members that restored separately could reach
  * different states. The other members join afterwards.
@@ -97,6 +97,12 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
   if (!(await withLocation(from, access, hasBackups))) {
     // A partial restore must not become a new cluster. Opening the data directory will reject it.
     if (isUnfinished) return;
+    if (from !== config.backup?.location) {
+      throw new ConfigError(
+        `--initial-restore-from ${from} holds no backups; check the location and its mount, or ` +
+          "remove the flag to create an empty cluster",
+      );
+    }
     logger.warn("no backups found; bootstrapping a new cluster", {
       location: from,
       remedy:

@@ -34,9 +34,9 @@ export const AGENT_FLAGS = {
     agreement: "none",
     default: "0",
     help:
-      "Create the cluster once this many empty hosts with this flag see each other, no reachable " +
-      "host belongs to a cluster, and fewer than this many hosts of --join are unreachable. Use " +
-      "more than half of the hosts. 1 waits for no other host. 0 means only join.",
+      "Create the cluster once this many empty hosts with this flag see each other, and every " +
+      "host of --join has responded without data. Use more than half of the hosts. 0 means only " +
+      "join.",
   },
   "bootstrap-hosts": {
     kind: "list",
