@@ -82,6 +82,11 @@ export interface BackupParts {
    * cluster incarnation, or was declared a separate copy of it.
    */
   readonly relations?: () => readonly Marker[];
+  /**
+   * Where the member's log ended when it moved to its address, if it may be a copy. A timeline that
+   * began before then belongs to the original.
+   */
+  readonly movedAtIndex?: number | undefined;
   /** The opened `settings.location`. The service closes it. */
   readonly location: BackupLocation;
   /** Paces snapshots. Archiving the WAL must keep up with the writes, so it is not paced. */

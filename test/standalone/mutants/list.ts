@@ -12,6 +12,7 @@ import { PROPOSALS } from "./proposals.ts";
 import { READS } from "./reads.ts";
 import { RESULTS } from "./results.ts";
 import { RIGHTS_MUTANTS } from "./rights.ts";
+import { STARTS } from "./starts.ts";
 import { STORE } from "./store.ts";
 import { SYNCS } from "./syncs.ts";
 import { WATCH } from "./watch.ts";
@@ -25,6 +26,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PROPOSALS,
   ...TIMELINES,
   ...RIGHTS_MUTANTS,
+  ...STARTS,
   ...STORE,
   ...SYNCS,
   ...WATCH,

@@ -9,7 +9,7 @@
  */
 import { formatId } from "#datadir";
 import { coverage, isWithout } from "#lineage";
-import { type Chain, readChain } from "../location/chain.ts";
+import { type Chain, endOf, readChain } from "../location/chain.ts";
 import {
   timelineOf,
   memberIdOf,
@@ -34,7 +34,7 @@ const PAUSE_MS = 15_000;
 
 type Parts = Pick<
   BackupParts,
-  "source" | "location" | "clock" | "entropy" | "logger" | "relations"
+  "source" | "location" | "clock" | "entropy" | "logger" | "relations" | "movedAtIndex"
 > & {
   readonly settings: Pick<BackupSettings, "hasOneUploader">;
 };
@@ -206,7 +206,10 @@ export class OwnDirectory {
 
   /** Compares the files with the member's log, or with its lineage if the log is inconclusive. */
   async #match(found: readonly MemberChain[]): Promise<Match | undefined> {
-    const { source, location } = this.#parts;
+    const { source, location, movedAtIndex = -1 } = this.#parts;
+    // The log cannot reveal a copy whose original has been stopped or idle since the copy was made.
+    const files = found.flatMap(({ chain }) => [...chain.snapshots, ...chain.segments]);
+    if (files.some((file) => endOf(file) <= movedAtIndex)) return "forked";
     const match = await this.#matcher.match(found);
     if (match !== "unknown" && match !== "plausible") return match;
     const lineage = await readLineage(

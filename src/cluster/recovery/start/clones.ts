@@ -40,3 +40,33 @@ export function areFlagsForeign(
   const areSeveral = members.length > 1 && initialCluster.length > 1;
   return areSeveral && !members.some((row) => isAt(row, configured));
 }
+
+interface MoveFacts {
+  readonly known: KnownPeers;
+  /** The peer URLs that the member advertises now, which differ from those of its last start. */
+  readonly peerUrls: readonly string[];
+  /** Whether a former URL still leads to this process, so that only a flag has changed. */
+  readonly isStillThere: boolean;
+  /** What the other members respond at their stored URLs. */
+  readonly clusters: readonly Pick<KnownPeers, "clusterId" | "members">[];
+  readonly isAgent: boolean;
+  /** Whether --force-new-cluster applies. */
+  readonly isForced: boolean;
+}
+
+/**
+ * Decides whether a member at a new address is the original. One that is "unconfirmed" can take no
+ * member's place, so it starts, but keeps its backups apart.
+ */
+export function judgeMove(facts: MoveFacts): "confirmed" | "unconfirmed" | "refused" {
+  const { known, peerUrls, isStillThere, isAgent, isForced } = facts;
+  if (isStillThere) return "confirmed";
+  const hasOtherVoter = known.members.some(({ id, isLearner }) => id !== known.id && !isLearner);
+  if (isForced || !hasOtherVoter) return "unconfirmed";
+  const clusters = facts.clusters.filter(({ clusterId }) => clusterId === known.clusterId);
+  const rows = [known, ...clusters].flatMap(({ members }) => members);
+  if (rows.some((row) => row.id === known.id && isAt(row, peerUrls))) return "confirmed";
+  if (!isAgent) return "refused";
+  // An agent has already looked for its original, and the fleet updates the member list.
+  return clusters.length > 0 ? "confirmed" : "unconfirmed";
+}

@@ -40,6 +40,7 @@ import { startMember } from "../startup/start-member.ts";
 import { BackupProbe } from "./backup-probe.ts";
 import { describeBackups, describeSnapshot } from "./describe-backups.ts";
 import { ExpectedPods } from "./expected-pods.ts";
+import { reasonToHold } from "./first-voters.ts";
 import { fleetService } from "./fleet-service.ts";
 import { publicHostId } from "./host-id.ts";
 
@@ -111,6 +112,7 @@ export class ProcessHost implements MemberHost {
     const config = await this.#configFor(start);
     const running = await startMember(config, logger, {
       sharePeerPorts: () => this.#sharePeerPorts(),
+      reasonToHold: (member) => reasonToHold(member, config.flags),
       startMode: () => chosenMode(start, config),
       feature: {
         service: {

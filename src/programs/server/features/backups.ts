@@ -17,7 +17,7 @@ import { backupAccess } from "../config/backup-access.ts";
 import type { Feature, Prepared } from "./feature.ts";
 import type { Running, Starting } from "./needs.ts";
 
-type Needs = Pick<Running, "member" | "place"> & { readonly health: Collector };
+type Needs = Pick<Running, "member" | "movedAtIndex" | "place"> & { readonly health: Collector };
 
 export async function prepareBackups(starting: Starting): Promise<Prepared<Needs> | undefined> {
   const { config, logger, threads } = starting;
@@ -27,9 +27,10 @@ export async function prepareBackups(starting: Starting): Promise<Prepared<Needs
   const location = await openLocation(backup.location, backupAccess(config, logger, threads));
   const { relationsIn } = await import("#fleet/record");
   const directory = IdleOutput.ofBackups(config);
-  const start = ({ member, place, health }: Needs): Feature => {
+  const start = ({ member, movedAtIndex, place, health }: Needs): Feature => {
     const backups = new BackupService({
       source: member,
+      movedAtIndex,
       relations: () => relationsIn(member.fleet.record(), member.incarnation),
       peerEncryption: () => health.encryption,
       settings: { ...backup, ...(memory && { budgetBytes: memory.cache }) },

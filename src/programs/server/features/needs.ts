@@ -27,4 +27,6 @@ export interface Bound extends Starting {
 export interface Running extends Bound {
   readonly member: RaftMember;
   readonly peers: Peers | undefined;
+  /** Where the member's log ended when it last moved without its cluster's confirmation. */
+  readonly movedAtIndex: number | undefined;
 }

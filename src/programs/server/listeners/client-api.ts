@@ -9,6 +9,7 @@ import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 import type { Services } from "../features/all.ts";
 import type { Feature, Parts } from "../features/feature.ts";
 import type { Running } from "../features/needs.ts";
+import type { ClientHold } from "./client-hold.ts";
 import { forwardedCertificates } from "./forwarded-certificates.ts";
 import { grpcLimitsOf, shedWhenShort } from "./grpc-limits.ts";
 import { gunzip } from "./gunzip.ts";
@@ -30,7 +31,7 @@ export interface ApiExtension {
  * shutdown, open calls get `drainMs` to finish.
  */
 export function serveClientApi(
-  running: Running,
+  running: Running & { readonly hold: ClientHold },
   services: Services,
   parts: Parts,
   extension: ApiExtension | undefined,
@@ -60,9 +61,11 @@ export function serveClientApi(
   const { scheduler } = member;
   const v2 = { handle: (request: HttpRequest) => services.v2?.handle(request, rpc.forwardHttp) };
   const routes = { v2, audit, isAuthEnabled, methods, stats: grpc.stats.methods, scheduler };
-  clientListener.answer(
-    clientHttpHandler(config, { ...routes, monitoring: withFleet(monitoring.handler) }),
-  );
+  const handle = clientHttpHandler(config, {
+    ...routes,
+    monitoring: withFleet(monitoring.handler),
+  });
+  clientListener.answer(running.hold.around(handle));
   const metricsHandler = withFleet(monitoring.metricsHandler);
   metricsListener.answer(audit?.observeHttp(metricsHandler) ?? metricsHandler);
   metricsListener.open((connection) => connection.destroy());

@@ -40,6 +40,7 @@ import { fetchFirstRevocations, lacksRevocations } from "../health/first-revocat
 import { prepareHealth } from "../health/member-health.ts";
 import { placeOf } from "../health/place.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
+import { holdClients } from "../listeners/client-hold.ts";
 import { bindPeerPorts, type PeerPorts } from "../listeners/peer-ports.ts";
 import { announce } from "../process/announcement.ts";
 import { openAuthSettings } from "../config/auth-settings.ts";
@@ -48,9 +49,11 @@ import { openDirectory, openPlainHost } from "../recovery/plain-host.ts";
 import { refuseRunningMember } from "./duplicate-member.ts";
 import { recordEarlyCallers } from "./early-callers.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
+import { refuseDeletingSidecar } from "../conversion/backup-sidecar.ts";
 import { adoptEtcdData } from "../conversion/etcd-import.ts";
 import { refuseForeignMember } from "./foreign-data.ts";
 import { memberOptions } from "./member-options.ts";
+import { checkAddress } from "./moved-member.ts";
 import { followPeerScheme } from "../listeners/peer-scheme.ts";
 import { systemResolve } from "../config/same-urls.ts";
 
@@ -82,6 +85,8 @@ export interface SupervisingAgent {
   readonly agentState: () => AgentState;
   /** Decides whether the member bootstraps or joins, in place of the --initial-cluster flags. */
   readonly startMode: () => StartMode;
+  /** Why the member must not serve clients yet, if its fleet is still being created. */
+  readonly reasonToHold: (member: RaftMember) => string | undefined;
 }
 
 /**
@@ -129,7 +134,7 @@ async function attempt(
   parts.atClose("last", () => peerPorts.close());
   const callers = recordEarlyCallers(peerPorts);
   const config = await adoptEtcdData(prepared, peerPorts, logger);
-  await refuseClone(config, peerPorts);
+  const recordAddress = await refuseClone({ ...starting, config }, peerPorts);
   await refuseEarlySwitch(config, peerPorts.http);
   const { promise: revocationsKnown, resolve: admitClients } = Promise.withResolvers<void>();
   const ports = await bindClientPorts(config, logger, {
@@ -159,14 +164,18 @@ async function attempt(
   // The member is open. Start the features, and serve peers and clients.
   const { member } = outcome;
   const leftMs = closeInTime(member, parts);
-  const running = { ...bound, member, peers: network.peers };
+  const { movedAtIndex, written } = recordAddress(member.core.storage.lastIndex());
+  parts.atClose("member", () => written);
+  const running = { ...bound, member, peers: network.peers, movedAtIndex };
   const recovery =
     directory && replaced && openPlainHost(config, { member, directory, replaced, logger, end });
   const services = startFeatures(running, health);
   if (mustAsk) void fetchFirstRevocations(running, health).then(admitClients);
   if (recovery !== undefined) await startRecovery(recovery, parts);
   const extension = supervisor && parts.add(supervisor.feature);
-  const serveGrpc = serveClientApi(running, services, parts, extension, leftMs);
+  const hold = parts.add(holdClients(() => supervisor?.reasonToHold(member), logger));
+  const openGrpc = serveClientApi({ ...running, hold }, services, parts, extension, leftMs);
+  const serveGrpc = (): Promise<void> => hold.released.then(openGrpc);
   void member.servingReport.forwardsAtStart.then(serveGrpc);
   parts.atClose("serving", () => stopServing(member, ports, leftMs()));
   // In a fleet, the leader's agent updates the peer URLs.
@@ -187,7 +196,7 @@ async function attempt(
   return { kind: "started", member: started };
 }
 
-async function untilServing(member: RaftMember, serve: () => void): Promise<void> {
+async function untilServing(member: RaftMember, serve: () => Promise<void>): Promise<void> {
   const isPublished = await Promise.race([member.published, member.replica.leaderless]);
   // If the member stopped before it could serve, never resolve. `ended` or `close` reports why.
   return isPublished === false ? new Promise<never>(() => undefined) : serve();
@@ -260,26 +269,30 @@ async function unlessAddedAgain(
 }
 
 /**
- * Refuses to start from a copy of another member's data. --force-new-cluster skips the check, since
+ * Refuses to start from a copy of another member's data. --force-new-cluster is not refused, since
  * the member then does not contact its old peers.
  */
 async function refuseClone(
-  config: ServerConfig,
+  starting: Starting,
   { http, urls: listening }: PeerPorts,
-): Promise<void> {
+): ReturnType<typeof checkAddress> {
+  const { config } = starting;
   const { dataDirectory, flags } = config;
   const paths = pathsOf(dataDirectory);
-  if (flags["force-new-cluster"] && !(await isForceLeftOver(hostDisk, paths))) return;
+  const isForced = flags["force-new-cluster"] && !(await isForceLeftOver(hostDisk, paths));
   const known = await readPeers(hostDisk, paths);
-  if (known === undefined) return;
-  await refuseRunningMember(known, { dataDirectory, http, listening });
-  await refuseForeignMember(config, known, http);
+  if (known !== undefined && !isForced) {
+    await refuseRunningMember(known, { dataDirectory, http, listening });
+    await refuseForeignMember(config, known, http);
+  }
+  return checkAddress(starting, known, { http, isForced });
 }
 
 async function prepareDirectories(starting: Starting, parts: Parts): Promise<void> {
   const { config, isAgent } = starting;
   const isFresh = needsInitialCluster(config);
   refuseDiscoveryService(config, isAgent);
+  refuseDeletingSidecar(config.dataDirectory);
   if (isFresh) await checkInitialCluster(config, systemResolve);
   await makeMemberDirectories(config);
   const lock = isAgent ? undefined : await lockMemberDirectories(config);

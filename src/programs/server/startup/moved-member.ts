@@ -1,0 +1,84 @@
+/**
+ * A member that starts at another address than before may be a copy, whose original is only down.
+ * Unless its cluster confirms the move, it must neither take the original's place nor extend the
+ * original's backups.
+ */
+import { errorText } from "#base";
+import {
+  DataDirectoryError,
+  formatId,
+  type KnownPeers,
+  pathsOf,
+  readAddress,
+  writeAddress,
+} from "#datadir";
+import { hostDisk } from "#host";
+import type { HttpClient } from "#io";
+import { fetchCluster } from "#peer";
+import { isAt, judgeMove } from "#recovery";
+import type { Starting } from "../features/needs.ts";
+import { leadsHere } from "./early-callers.ts";
+
+/** The timeout for probing a URL. Only the first start at a new address waits for it. */
+const ANSWER_MS_MAX = 2_000;
+
+/**
+ * Records the address of a member that has opened with a log that ends at `lastIndex`. Returns
+ * `Address.movedAtIndex`, and a promise that resolves when the record is durable.
+ */
+type RecordAddress = (lastIndex: number) => {
+  readonly movedAtIndex: number | undefined;
+  readonly written: Promise<void>;
+};
+
+/**
+ * Throws DataDirectoryError if the member must not start at its address. `isForced` says that it
+ * will not contact its former peers.
+ */
+export async function checkAddress(
+  { config, logger, isAgent }: Starting,
+  known: KnownPeers | undefined,
+  { http, isForced }: { readonly http: HttpClient; readonly isForced: boolean },
+): Promise<RecordAddress> {
+  const paths = pathsOf(config.dataDirectory);
+  const peerUrls = [...config.advertisePeerUrls];
+  const last = await readAddress(hostDisk, paths);
+  let isUnconfirmed = false;
+  if (known !== undefined && last !== undefined && !isAt(last, peerUrls)) {
+    const options = { http, timeoutMs: ANSWER_MS_MAX };
+    const others = isForced ? [] : known.members.filter(({ id }) => id !== known.id);
+    const own = known.members.find(({ id }) => id === known.id)?.peerUrls ?? [];
+    const [probes, clusters] = await Promise.all([
+      fulfilled([...last.peerUrls, ...own].map((url) => leadsHere(url, options))),
+      fulfilled(others.map((row) => fetchCluster(options, row.peerUrls))),
+    ]);
+    const facts = { known, peerUrls, clusters, isAgent, isForced };
+    const move = judgeMove({ ...facts, isStillThere: probes.includes(true) });
+    if (move === "refused") {
+      const id = formatId(known.id);
+      throw new DataDirectoryError(
+        `${paths.root} holds the data of member ${id}, which last ran at ${last.peerUrls.join()}, ` +
+          `and no member lists it at ${peerUrls.join()}, so this may be a copy. If the member ` +
+          `has moved, run \`etcdctl member update ${id} --peer-urls=${peerUrls.join()}\`, or ` +
+          `delete ${paths.address} if the cluster has no quorum without it. To run a copy of ` +
+          "the cluster, restore a snapshot of it",
+      );
+    }
+    isUnconfirmed = move === "unconfirmed";
+  }
+  return (lastIndex) => {
+    const movedAtIndex = isUnconfirmed ? lastIndex : last?.movedAtIndex;
+    if (last?.peerUrls.join() === peerUrls.join())
+      return { movedAtIndex, written: Promise.resolve() };
+    const written = writeAddress(hostDisk, paths, { peerUrls, movedAtIndex }).catch((error) =>
+      logger.warn("cannot record this member's address", { error: errorText(error) }),
+    );
+    return { movedAtIndex, written };
+  };
+}
+
+/** The results of the probes that got a response. */
+async function fulfilled<T>(probes: readonly Promise<T>[]): Promise<T[]> {
+  const results = await Promise.allSettled(probes);
+  return results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+}
