@@ -38,7 +38,17 @@ export const LIBRARIES: Readonly<Record<Row["library"], () => Promise<Connect>>>
   async jetcd() {
     const classes = await jetcdDirectory();
     const path = `${classes}:${classes}/*`;
-    await mustRun("javac", "--release", "25", "-proc:none", "-cp", path, "-d", classes, join(PROGRAMS, "Jetcd.java"));
+    await mustRun(
+      "javac",
+      "--release",
+      "25",
+      "-proc:none",
+      "-cp",
+      path,
+      "-d",
+      classes,
+      join(PROGRAMS, "Jetcd.java"),
+    );
     // The optimizing compiler would take a core from the members.
     return withLibrary("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", path, "Jetcd");
   },

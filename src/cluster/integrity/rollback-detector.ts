@@ -199,8 +199,8 @@ export class RollbackDetector {
   }
 
   /** The voters that the first election of an empty cluster waits for. */
-  get missingFounders(): readonly bigint[] {
-    return this.#votes.missingFounders;
+  get missingAtBootstrap(): readonly bigint[] {
+    return this.#votes.missingAtBootstrap;
   }
 
   /**

@@ -73,7 +73,7 @@ test("VoteGuard, bootstrap: an etcd voter → it is awaited until it campaigns w
   });
   guard.compared({ ...emptyRaftMessage(), from: 2n });
   assert.equal(guard.mayHelpElect({ ...CANDIDATE, from: 3n }), true, "etcd with data gets a vote");
-  assert.deepEqual([guard.missingFounders, guard.mayCampaign], [[3n], false]);
+  assert.deepEqual([guard.missingAtBootstrap, guard.mayCampaign], [[3n], false]);
   assert.equal(guard.mayHelpElect({ ...CANDIDATE, from: 3n, logTerm: 1, index: 3 }), true);
-  assert.deepEqual([guard.missingFounders, guard.mayCampaign], [[], true]);
+  assert.deepEqual([guard.missingAtBootstrap, guard.mayCampaign], [[], true]);
 });

@@ -143,7 +143,7 @@ export class VoteGuard {
    * The voters that must respond before this member helps to create an empty cluster. Any of them
    * may have the data of an existing cluster, since a host without its volume looks like a new one.
    */
-  get missingFounders(): readonly bigint[] {
+  get missingAtBootstrap(): readonly bigint[] {
     const { id: self, beganEmpty, view, voterLists } = this.#options;
     if (beganEmpty !== true || view().lastTerm > BOOTSTRAP_TERM) return [];
     const hasResponded = (id: bigint): boolean =>
@@ -153,7 +153,7 @@ export class VoteGuard {
 
   /** Whether this member may campaign, which is whenever it could vote for itself in a new term. */
   get mayCampaign(): boolean {
-    if (this.missingFounders.length > 0) return false;
+    if (this.missingAtBootstrap.length > 0) return false;
     if (this.mayVote) return true;
     // A sole voter has no peer to check its disk against, so it may campaign. Unlike `mayVote`,
     // this result is not cached: a member that replays its log from the start briefly appears to be
@@ -177,8 +177,8 @@ export class VoteGuard {
   mayHelpElect({ type, from, term, logTerm, index, note }: Message): boolean {
     if (type === MessageType.TIMEOUT_NOW) return this.mayCampaign;
     if (logTerm <= BOOTSTRAP_TERM) {
-      if (note === undefined && this.missingFounders.includes(from)) this.#emptyEtcds.add(from);
-      if (this.missingFounders.length > 0) return false;
+      if (note === undefined && this.missingAtBootstrap.includes(from)) this.#emptyEtcds.add(from);
+      if (this.missingAtBootstrap.length > 0) return false;
     }
     const candidate = { term, lastTerm: logTerm, lastIndex: index };
     return this.#isBestSurvivor(candidate) && (this.mayVote || this.#mayVoteAt(candidate));

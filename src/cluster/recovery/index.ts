@@ -50,7 +50,7 @@ export { hasWrongUrl, isListedByOtherCluster } from "./restored-url.ts";
 export { nextSeatStep, seatOf, type SeatStep } from "./seats.ts";
 export { succeedOneCluster } from "./split.ts";
 export { type ForeignWalFacts, type Mismatch, planNewRegistration } from "./start/added-again.ts";
-export { areFlagsForeign, judgeMove, runsMember } from "./start/clones.ts";
+export { areFlagsForeign, checkMove, runsMember } from "./start/clones.ts";
 export {
   decideStart,
   type DiskFacts,

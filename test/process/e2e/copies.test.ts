@@ -86,13 +86,11 @@ test("a single member has lost its store and its WAL → exits, and keeps member
   assert.match(await refusal("d"), /has held a member's data.*restore a backup/);
 });
 
-test("Gardener's safe_guard beside the directory → no data is created, but a member with data starts", async (t) => {
-  const { root, serve, refusal } = hostOf(t);
-  await (await serve("old")).stop();
+test("Gardener's safe_guard beside the directory → exits, and creates no data", async (t) => {
+  const { root, refusal } = hostOf(t);
   writeFileSync(join(root, "safe_guard"), "namespace");
   assert.match(await refusal("new"), /etcd-backup-restore manages/);
   assert.equal(existsSync(join(root, "new/member")), false);
-  await serve("old");
 });
 
 test("--initial-restore-from an empty location → exits, unless it is also the backup location", async (t) => {

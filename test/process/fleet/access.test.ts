@@ -50,14 +50,11 @@ test("fleet: works with authentication and peer TLS, and keeps an untrusted host
   assert.match(keys.stdout, /"revision":1,/, "the fleet wrote no key");
 });
 
-test("fleet: new hosts do not bootstrap while enough --join hosts are down that those might already form a cluster", async (t) => {
-  const fleet = await Fleet.create(t, 4, ["--bootstrap-expect=2"]);
-  for (const number of [3, 4]) fleet.host(number).launch();
-  const down = [1, 2].map((number) => fleet.host(number).peerUrl).sort();
-  const { cluster } = await fleet.until("the new hosts name the others", ({ plan }) =>
-    plan.text.includes(
-      `2 hosts of --join do not respond and may already have a cluster (${down.join(", ")})`,
-    ),
+test("fleet: a majority of empty hosts, and one --join host is down → they name it, and create no cluster", async (t) => {
+  const fleet = await Fleet.create(t, 3, ["--bootstrap-expect=2"]);
+  for (const number of [2, 3]) fleet.host(number).launch();
+  const { cluster } = await fleet.until("the new hosts name the other", ({ plan }) =>
+    plan.text.includes(`not respond and may already have a cluster (${fleet.host(1).peerUrl})`),
   );
   assert.equal(cluster, undefined);
 });

@@ -82,6 +82,7 @@ test("findings: a voter's store is corrupted four times → faulty-hardware, and
   skip: SKIP_UNLESS_LONG,
 }, async (t) => {
   const fleet = await Fleet.create(t, 4, ["--size=3", "--bootstrap-expect=3"]);
+  fleet.firstHosts = 3;
   for (const host of fleet.members.slice(0, 3)) host.launch();
   await fleet.settled(3);
   fleet.host(4).launch();

@@ -61,7 +61,11 @@ export class Host implements TestMember {
   launch({ flags = [], command, env }: Launch = {}): this {
     const { program: node, args } = holdfastCommand();
     const { members: hosts, flags: shared } = this.#fleet;
-    const joinUrls = hosts.map(({ peerUrl }) => peerUrl).join(",");
+    // A new fleet waits for all listed hosts, so leave out those that are added later.
+    const firstHosts = flags.includes("--bootstrap-expect=1") ? 0 : this.#fleet.firstHosts;
+    const isListed = (host: Host): boolean =>
+      hosts.indexOf(host) < firstHosts || host === this || host.server !== undefined;
+    const joinUrls = hosts.flatMap((host) => (isListed(host) ? host.peerUrl : [])).join(",");
     const [program = "", ...words] = [
       ...(command ?? [
         node,
@@ -124,6 +128,8 @@ export class Fleet implements TestCluster<Host> {
   /** All hosts, including the standbys. */
   readonly members: Host[] = [];
   readonly flags: readonly string[];
+  /** How many hosts are in --join even before they have been launched. */
+  firstHosts = Number.POSITIVE_INFINITY;
   peerScheme = "http";
 
   private constructor(flags: readonly string[]) {

@@ -21,6 +21,7 @@ test("fleet: one host's backups are stale, and a standby keeps running → the n
       const names = existsSync(path) ? readdirSync(path, { recursive: true }).join() : "";
       return names.includes("_etcd_") && names.includes(`_r${revision}_`);
     });
+  fleet.firstHosts = 3;
   const [stale, second, third] = [1, 2, 3].map((number) => start(fleet.host(number)));
   assert.ok(stale !== undefined && second !== undefined && third !== undefined);
   await fleet.settled(3);

@@ -63,6 +63,8 @@ export interface Exit {
 
 const running = new Set<ChildProcess>();
 const directories: string[] = [];
+/** The last peer port of each data directory. At another port, it would look like a copy. */
+const peerPorts = new Map<string, number>();
 /** Cleanups to run at exit, such as for mounts and network namespaces. Run in reverse order. */
 const undoings: (() => void)[] = [];
 process.on("exit", () => {
@@ -370,7 +372,11 @@ export async function startUnderTest(): Promise<Server> {
 export async function start(kind: Kind, options: StartOptions = {}): Promise<Server> {
   const isOurs = options.dataDirectory === undefined;
   const path = options.dataDirectory ?? temporaryDirectory(kind);
-  const ports = options.ports ?? { client: await freePort(), peer: await freePort() };
+  const ports = options.ports ?? {
+    client: await freePort(),
+    peer: peerPorts.get(path) ?? (await freePort()),
+  };
+  peerPorts.set(path, ports.peer);
   const command = serverCommand(kind, options);
   const args = [...command.args, ...flagsFor(kind, path, ports), ...(options.flags ?? [])];
   const [program = "", ...words] = [...(options.prefix ?? []), command.program, ...args];

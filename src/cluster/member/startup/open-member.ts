@@ -137,7 +137,7 @@ async function act(
   }
 }
 
-/** Refuses to create an empty cluster in a directory that shows that it has held a cluster's data. */
+/** Refuses to create an empty cluster in a directory that has held a cluster's data. */
 async function refuseIfHadData({ own, recovery: { disk, paths } }: Gathered): Promise<void> {
   const hasStoreFile = (await findEtcdStore(disk, paths.root)) === "link";
   if (own === undefined && !hasStoreFile) return;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { judgeMove } from "./clones.ts";
+import { checkMove } from "./clones.ts";
 
 function rowAt(id: bigint, host: string, isLearner = false) {
   return { id, name: host, peerUrls: [`http://${host}:2380`], clientUrls: [], isLearner };
@@ -13,7 +13,7 @@ const MOVED = {
   ...{ isStillThere: false, isAgent: false, isForced: false },
 };
 
-const CASES: [string, Partial<typeof MOVED>, ReturnType<typeof judgeMove>][] = [
+const CASES: [string, Partial<typeof MOVED>, ReturnType<typeof checkMove>][] = [
   ["no peer responds", {}, "refused"],
   ["a peer lists the old URL", { clusters: [known] }, "refused"],
   ["another cluster lists the new URL", { clusters: [{ ...updated, clusterId: 8n }] }, "refused"],
@@ -31,7 +31,7 @@ const CASES: [string, Partial<typeof MOVED>, ReturnType<typeof judgeMove>][] = [
 ];
 
 for (const [name, facts, wanted] of CASES) {
-  test(`judgeMove: ${name} → ${wanted}`, () => {
-    assert.equal(judgeMove({ ...MOVED, ...facts }), wanted);
+  test(`checkMove: ${name} → ${wanted}`, () => {
+    assert.equal(checkMove({ ...MOVED, ...facts }), wanted);
   });
 }

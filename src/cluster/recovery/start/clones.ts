@@ -58,7 +58,7 @@ interface MoveFacts {
  * Decides whether a member at a new address is the original. One that is "unconfirmed" can take no
  * member's place, so it starts, but keeps its backups apart.
  */
-export function judgeMove(facts: MoveFacts): "confirmed" | "unconfirmed" | "refused" {
+export function checkMove(facts: MoveFacts): "confirmed" | "unconfirmed" | "refused" {
   const { known, peerUrls, isStillThere, isAgent, isForced } = facts;
   if (isStillThere) return "confirmed";
   const hasOtherVoter = known.members.some(({ id, isLearner }) => id !== known.id && !isLearner);

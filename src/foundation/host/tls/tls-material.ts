@@ -76,8 +76,8 @@ export class TlsMaterial {
   readonly secret: PortCredentials | undefined;
   /**
    * Keep each client's certificate chain, so that it can be relayed to another host for checking.
-   * Its connection is then also closed if it is revoked. Peer ports do not set this, so that a wrong
-   * CRL cannot break a quorum. Set this before the first handshake.
+   * Its connection is then also closed if it is revoked. Peer ports do not set this, so that a
+   * wrong CRL cannot break a quorum. Set this before the first handshake.
    */
   keepsChains = false;
   readonly #options: TlsOptions;

@@ -3,13 +3,20 @@
  * it holds its clients until a majority of the hosts that created it are voters.
  */
 import { readRecord } from "#fleet/record";
-import type { RaftMember } from "#member";
 import { quorumSize } from "#quorum";
 import type { Flags } from "../config/flag-table.ts";
 
+interface FirstMember {
+  readonly currentRevision: number;
+  readonly incarnation: string | undefined;
+  readonly auth: { readonly store: { readonly revision: number } };
+  readonly fleet: { record(): string | undefined };
+  members(): readonly { readonly isLearner: boolean }[];
+}
+
 /** Why the member must not serve clients yet. Always undefined once it has stored anything. */
 export function reasonToHold(
-  member: RaftMember,
+  member: FirstMember,
   flags: Pick<Flags, "bootstrap-expect" | "size">,
 ): string | undefined {
   if (member.currentRevision > 1 || member.auth.store.revision > 1) return undefined;

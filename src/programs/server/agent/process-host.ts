@@ -112,12 +112,12 @@ export class ProcessHost implements MemberHost {
     const config = await this.#configFor(start);
     const running = await startMember(config, logger, {
       sharePeerPorts: () => this.#sharePeerPorts(),
-      reasonToHold: (member) => reasonToHold(member, config.flags),
       startMode: () => chosenMode(start, config),
       feature: {
         service: {
           routes: (next) => clientRoutes(agent, publicHostId, next),
           services: [fleetService(agent)],
+          reasonToHold: (member) => reasonToHold(member, config.flags),
         },
         close: undefined,
         findings: () => [...agent.findings(), ...this.#missingPods()],

@@ -9,7 +9,7 @@ import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 import type { Services } from "../features/all.ts";
 import type { Feature, Parts } from "../features/feature.ts";
 import type { Running } from "../features/needs.ts";
-import type { ClientHold } from "./client-hold.ts";
+import { holdClients } from "./client-hold.ts";
 import { forwardedCertificates } from "./forwarded-certificates.ts";
 import { grpcLimitsOf, shedWhenShort } from "./grpc-limits.ts";
 import { gunzip } from "./gunzip.ts";
@@ -23,6 +23,8 @@ import { memoryMetrics } from "../metrics/memory-metrics.ts";
 export interface ApiExtension {
   readonly routes: (next: HttpHandler) => HttpHandler;
   readonly services: readonly Service[];
+  /** Why the member must not serve clients yet, if its fleet is still being created. */
+  readonly reasonToHold: (member: Running["member"]) => string | undefined;
 }
 
 /**
@@ -31,13 +33,13 @@ export interface ApiExtension {
  * shutdown, open calls get `drainMs` to finish.
  */
 export function serveClientApi(
-  running: Running & { readonly hold: ClientHold },
+  running: Running,
   services: Services,
   parts: Parts,
   extension: ApiExtension | undefined,
   drainMs: () => number,
-): () => void {
-  const { config, member, ports } = running;
+): () => Promise<void> {
+  const { config, logger, member, ports } = running;
   const { clientListener, metricsListener } = ports;
   const { audit, health, load, profiles } = services;
   const { minorVersion, flags } = config;
@@ -65,11 +67,12 @@ export function serveClientApi(
     ...routes,
     monitoring: withFleet(monitoring.handler),
   });
-  clientListener.answer(running.hold.around(handle));
+  const hold = parts.add(holdClients(() => extension?.reasonToHold(member), logger));
+  clientListener.answer(hold.around(handle));
   const metricsHandler = withFleet(monitoring.metricsHandler);
   metricsListener.answer(audit?.observeHttp(metricsHandler) ?? metricsHandler);
   metricsListener.open((connection) => connection.destroy());
-  return () => clientListener.open((connection) => grpc.serve(connection));
+  return () => hold.released.then(() => clientListener.open((one) => grpc.serve(one)));
 }
 
 function startGrpc(

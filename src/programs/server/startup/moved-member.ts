@@ -15,28 +15,25 @@ import {
 import { hostDisk } from "#host";
 import type { HttpClient } from "#io";
 import { fetchCluster } from "#peer";
-import { isAt, judgeMove } from "#recovery";
-import type { Starting } from "../features/needs.ts";
+import { isAt, checkMove } from "#recovery";
+import type { Feature } from "../features/feature.ts";
+import type { Running, Starting } from "../features/needs.ts";
 import { leadsHere } from "./early-callers.ts";
 
 /** The timeout for probing a URL. Only the first start at a new address waits for it. */
 const ANSWER_MS_MAX = 2_000;
 
-/**
- * Records the address of a member that has opened with a log that ends at `lastIndex`. Returns
- * `Address.movedAtIndex`, and a promise that resolves when the record is durable.
- */
-type RecordAddress = (lastIndex: number) => {
-  readonly movedAtIndex: number | undefined;
-  readonly written: Promise<void>;
-};
+/** Records the address of a member that has just opened. */
+type RecordAddress = (member: {
+  readonly core: { readonly storage: { lastIndex(): number } };
+}) => Feature<Pick<Running, "movedAtIndex">>;
 
 /**
  * Throws DataDirectoryError if the member must not start at its address. `isForced` says that it
  * will not contact its former peers.
  */
 export async function checkAddress(
-  { config, logger, isAgent }: Starting,
+  { config, logger, isAgent }: Omit<Starting, "threads">,
   known: KnownPeers | undefined,
   { http, isForced }: { readonly http: HttpClient; readonly isForced: boolean },
 ): Promise<RecordAddress> {
@@ -53,27 +50,30 @@ export async function checkAddress(
       fulfilled(others.map((row) => fetchCluster(options, row.peerUrls))),
     ]);
     const facts = { known, peerUrls, clusters, isAgent, isForced };
-    const move = judgeMove({ ...facts, isStillThere: probes.includes(true) });
+    const move = checkMove({ ...facts, isStillThere: probes.includes(true) });
     if (move === "refused") {
       const id = formatId(known.id);
       throw new DataDirectoryError(
-        `${paths.root} holds the data of member ${id}, which last ran at ${last.peerUrls.join()}, ` +
-          `and no member lists it at ${peerUrls.join()}, so this may be a copy. If the member ` +
-          `has moved, run \`etcdctl member update ${id} --peer-urls=${peerUrls.join()}\`, or ` +
+        `${paths.root} holds the data of member ${id}, which last ran at ` +
+          `${last.peerUrls.join()}, and no member lists it at ${peerUrls.join()}, so this may ` +
+          "be a copy. If the member has moved, " +
+          `run \`etcdctl member update ${id} --peer-urls=${peerUrls.join()}\`, or ` +
           `delete ${paths.address} if the cluster has no quorum without it. To run a copy of ` +
           "the cluster, restore a snapshot of it",
       );
     }
     isUnconfirmed = move === "unconfirmed";
   }
-  return (lastIndex) => {
-    const movedAtIndex = isUnconfirmed ? lastIndex : last?.movedAtIndex;
-    if (last?.peerUrls.join() === peerUrls.join())
-      return { movedAtIndex, written: Promise.resolve() };
-    const written = writeAddress(hostDisk, paths, { peerUrls, movedAtIndex }).catch((error) =>
-      logger.warn("cannot record this member's address", { error: errorText(error) }),
-    );
-    return { movedAtIndex, written };
+  return ({ core }) => {
+    const movedAtIndex = isUnconfirmed ? core.storage.lastIndex() : last?.movedAtIndex;
+    const written =
+      last?.peerUrls.join() === peerUrls.join()
+        ? undefined
+        : writeAddress(hostDisk, paths, { peerUrls, movedAtIndex }).catch((error: unknown) =>
+            logger.warn("cannot record this member's address", { error: errorText(error) }),
+          );
+    const close = { stage: "member", run: () => written } as const;
+    return { service: { movedAtIndex }, close, findings: undefined, metrics: undefined };
   };
 }
 

@@ -40,7 +40,6 @@ import { fetchFirstRevocations, lacksRevocations } from "../health/first-revocat
 import { prepareHealth } from "../health/member-health.ts";
 import { placeOf } from "../health/place.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
-import { holdClients } from "../listeners/client-hold.ts";
 import { bindPeerPorts, type PeerPorts } from "../listeners/peer-ports.ts";
 import { announce } from "../process/announcement.ts";
 import { openAuthSettings } from "../config/auth-settings.ts";
@@ -85,8 +84,6 @@ export interface SupervisingAgent {
   readonly agentState: () => AgentState;
   /** Decides whether the member bootstraps or joins, in place of the --initial-cluster flags. */
   readonly startMode: () => StartMode;
-  /** Why the member must not serve clients yet, if its fleet is still being created. */
-  readonly reasonToHold: (member: RaftMember) => string | undefined;
 }
 
 /**
@@ -164,18 +161,14 @@ async function attempt(
   // The member is open. Start the features, and serve peers and clients.
   const { member } = outcome;
   const leftMs = closeInTime(member, parts);
-  const { movedAtIndex, written } = recordAddress(member.core.storage.lastIndex());
-  parts.atClose("member", () => written);
-  const running = { ...bound, member, peers: network.peers, movedAtIndex };
+  const running = { ...bound, member, peers: network.peers, ...parts.add(recordAddress(member)) };
   const recovery =
     directory && replaced && openPlainHost(config, { member, directory, replaced, logger, end });
   const services = startFeatures(running, health);
   if (mustAsk) void fetchFirstRevocations(running, health).then(admitClients);
   if (recovery !== undefined) await startRecovery(recovery, parts);
   const extension = supervisor && parts.add(supervisor.feature);
-  const hold = parts.add(holdClients(() => supervisor?.reasonToHold(member), logger));
-  const openGrpc = serveClientApi({ ...running, hold }, services, parts, extension, leftMs);
-  const serveGrpc = (): Promise<void> => hold.released.then(openGrpc);
+  const serveGrpc = serveClientApi(running, services, parts, extension, leftMs);
   void member.servingReport.forwardsAtStart.then(serveGrpc);
   parts.atClose("serving", () => stopServing(member, ports, leftMs()));
   // In a fleet, the leader's agent updates the peer URLs.

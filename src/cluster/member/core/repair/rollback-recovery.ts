@@ -239,8 +239,8 @@ export class RollbackRecovery {
     const { settings, boot } = this.#options;
     const isLong = this.#nowMs - this.#startedAtMs >= AWAITED_TIMEOUTS * settings.electionTimeoutMs;
     if (!isLong || !this.detector.isSuspect) return undefined;
-    const { missing, missingFounders } = this.detector;
-    if (missingFounders.length > 0) return { reason: "bootstrap", ids: missingFounders };
+    const { missing, missingAtBootstrap } = this.detector;
+    if (missingAtBootstrap.length > 0) return { reason: "bootstrap", ids: missingAtBootstrap };
     if (settings.rollbackProtection === "strict") return { reason: "strict", ids: missing };
     return this.#isCopyInDoubt
       ? { reason: "copy", ids: missing, path: boot.paths.birth }
