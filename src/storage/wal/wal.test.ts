@@ -173,7 +173,7 @@ test("Wal.purge: a segment is removed only once the removal of the one before it
     );
     await remove(path);
   });
-  wal.release(last + 1);
+  wal.release(last);
   await wal.purge(1);
   assert.deepEqual(afterPowerLoss, [4, 3, 2]);
 });

@@ -267,7 +267,7 @@ test("OwnDirectory: two copies run in lockstep → each ends up with a timeline 
   for (const fixture of [real, clone]) await assertRestoresOwn(fixture);
 });
 
-test("locatePlan: two copies wrote to one directory unnoticed, as releases up to 0.3.0 did → the restore names both files", async () => {
+test("locatePlan: two copies wrote to one directory unnoticed → the restore names both files", async () => {
   const real = await archived();
   const clone = new Fixture(
     await real.member.clone(7),
@@ -289,7 +289,7 @@ test("locatePlan: two copies wrote to one directory unnoticed, as releases up to
     `${nameOf(DIRECTORY)}/${name}`,
     clone.location.store.read(`${nameOf(DIRECTORY)}/${name}`),
   );
-  const message = /differ at entry 24:\n.*_i22-24\.wal.*\n.*_i22-51\.wal/;
+  const message = /differ at entry 24:\n.*_i22-24_e\w+\.wal.*\n.*_i22-51_e\w+\.wal/;
   await assert.rejects(locatePlan(real.location, {}), message);
   await locatePlan(real.location, { revision: 5 });
   await real.disk.remove(`${DIRECTORY}/${name}`);
