@@ -214,7 +214,7 @@ test("deploy: the manifests' cross-references resolve, and their probes use exis
 
 test("deploy: the Dockerfile copies existing files, uses the manifest's user, and has a recent Node.js", () => {
   const text = textOf(DOCKERFILE);
-  assert.match(text, /^ARG BUILD_IMAGE=\S+\/node:24-/m);
+  assert.match(text, /^ARG BUILD_IMAGE=\S+\/node:26-/m);
   for (const [, list = ""] of text.matchAll(/^COPY (?!--from)(.*) \S+$/gm)) {
     for (const path of list.split(" ")) assert.ok(existsSync(join(ROOT, path)), path);
   }

@@ -83,7 +83,7 @@ describe("container image", { skip }, () => {
     return stdout.trim();
   }
 
-  /** Stand-ins for debian:bookworm-slim and node:24-bookworm-slim. */
+  /** Stand-ins for debian:bookworm-slim and node:26-bookworm-slim. */
   async function buildBases(): Promise<void> {
     const container = await buildah("from", "scratch");
     await buildah("add", container, rootFileSystem("minimal"), "/");
@@ -96,6 +96,9 @@ describe("container image", { skip }, () => {
     must("ln", "-s", "../lib/npm/bin/npm-cli.js", join(local, "bin/npm"));
     const builder = await buildah("from", "--pull-never", "base");
     await buildah("add", builder, local, "/usr/local");
+    // Only the builder has it, as Node.js's own image does.
+    const libatomic = "/usr/lib/x86_64-linux-gnu/libatomic.so.1";
+    await buildah("add", builder, realpathSync(libatomic), libatomic);
     const registry = must("npm", "config", "get", "registry").trim();
     const settings = [`--env=npm_config_registry=${registry}`, "--env=npm_config_offline=true"];
     await buildah("config", ...settings, builder);
