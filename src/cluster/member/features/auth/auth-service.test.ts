@@ -195,6 +195,18 @@ test("AuthService: a permission is lowered beside another → watches are checke
   }
 });
 
+test("AuthService: the grant of a lowered permission never follows its revoke → watches are checked after 5 s", () => {
+  const { service, apply } = setUp();
+  const range = { key: Buffer.from("a"), rangeEnd: Buffer.from("b") };
+  apply({ type: "roleAdd", name: "app" });
+  apply({ type: "roleGrantPermission", name: "app", perm: { permType: 2, ...range } });
+  let checks = 0;
+  service.onChange(() => (checks += 1));
+  apply({ type: "roleRevokePermission", role: "app", ...range, keepsWatches: true });
+  const checksAt = (nowMs: number) => (service.tick(nowMs), checks);
+  assert.deepEqual([4_999, 5_000, 9_000].map(checksAt), [0, 1, 1]);
+});
+
 test("Passwords: a flood of guesses is checked one at a time from a bounded queue, skipping canceled calls", async () => {
   const gate = Promise.withResolvers<boolean>();
   let checks = 0;

@@ -28,6 +28,8 @@ import { newTokenPrefix, simpleTokenOf, SimpleTokens, tokenIndexOf } from "./sim
 import { type LocalRows, readValidFrom, writeValidFrom } from "./valid-from.ts";
 
 const SWEEP_INTERVAL_MS = 30_000;
+/** How long watches outlast the revoke of a lowered permission if its grant does not follow. */
+const REGRANT_MS_MAX = 5_000;
 
 /** What one member tells another about a simple token that it accepts. */
 export interface TokenOwner {
@@ -119,6 +121,7 @@ export class AuthService implements MemberAuth {
   readonly #passwordLog: RejectionLog;
   readonly #listeners = new Set<() => void>();
   #sweepAtMs = 0;
+  #notifyAtMs = Number.POSITIVE_INFINITY;
   /**
    * Disabling authentication revokes all tokens, but the store does not record when that happened.
    * This member has applied every change since this auth revision itself, and none was a disable.
@@ -389,7 +392,9 @@ export class AuthService implements MemberAuth {
         this.#simple.revoke((username) => username === request.name);
         return this.#notify();
       case "roleRevokePermission":
-        return request.keepsWatches ? undefined : this.#notify();
+        if (!request.keepsWatches) return this.#notify();
+        this.#notifyAtMs = Math.min(this.#notifyAtMs, driver.nowMs + REGRANT_MS_MAX);
+        return;
       // A grant can also take a permission away, by replacing READWRITE with WRITE.
       case "roleGrantPermission":
       case "roleDelete":
@@ -429,6 +434,7 @@ export class AuthService implements MemberAuth {
   }
 
   #notify(): void {
+    this.#notifyAtMs = Number.POSITIVE_INFINITY;
     for (const listener of this.#listeners) listener();
   }
 
@@ -455,6 +461,7 @@ export class AuthService implements MemberAuth {
   }
 
   tick(nowMs: number): void {
+    if (nowMs >= this.#notifyAtMs) this.#notify();
     if (nowMs < this.#sweepAtMs) return;
     this.#sweepAtMs = nowMs + SWEEP_INTERVAL_MS;
     this.#simple.dropExpired(nowMs);
