@@ -86,7 +86,7 @@ describe("CT ctl", { concurrency: false }, () => {
   test("CT-05 watch -i: each watch prints a progress notification once, and its events", async () => {
     const lines = Promise.withResolvers<void>();
     const watch = new CtlRun(["--endpoints", server.address, "watch", "-i"], {
-      input: "watch a\nwatch b\nprogress\n",
+      input: "watch a\nwatch 'c\nwatch b\nprogress\n",
       endsAfter: lines.promise,
     });
     await watch.until((text) => (text.match(/progress notify: \d+\n/g) ?? []).length === 2);
@@ -95,7 +95,10 @@ describe("CT ctl", { concurrency: false }, () => {
     lines.resolve();
     const { code, stderr } = await watch.ended;
     assert.equal(code, 3);
-    assert.equal(stderr, "Error: error reading watch request line: EOF\n");
+    assert.match(
+      stderr,
+      /^Invalid command watch 'c .*\nError: error reading watch request line: EOF\n$/,
+    );
   });
 
   test("CT-27 lock: the server is unreachable for longer than the TTL → the child program gets SIGTERM", async () => {

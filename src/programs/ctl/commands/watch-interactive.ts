@@ -45,7 +45,13 @@ export async function watchInteractively(
     const { value: typed } = await Promise.race([lines.next(), failure.promise]);
     if (!(typed as string | undefined)?.endsWith("\n")) break;
     const line = (typed as string).slice(0, -1);
-    const words = argify(byteString(line)).map(shown);
+    let words: string[];
+    try {
+      words = argify(byteString(line)).map(shown);
+    } catch (error) {
+      context.err(`Invalid command ${line} (${(error as Error).message})\n`);
+      continue;
+    }
     if (words.length === 0) {
       context.err(`Invalid command: ${line} (watch and progress supported)\n`);
     } else if (words[0] === "progress") {
