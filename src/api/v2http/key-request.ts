@@ -132,6 +132,12 @@ export function parseKeyRequest(request: Request, nowMs: number): KeyRequest | V
   if (hasFormBody(request, "PUT", "POST")) form.add(request.body.latin1Slice());
   if (mark < target.length) form.add(target.slice(mark + 1));
   if (hasFormBody(request, "DELETE")) addConditions(form, request.body.latin1Slice());
+  // Published clients spell the condition this way, which etcd ignores.
+  const exists = form.values.get("prevExists");
+  if (exists !== undefined && !form.values.has("prevExist")) {
+    form.values.delete("prevExists");
+    form.values.set("prevExist", exists);
+  }
   const key = keyOf(form, target.slice(0, mark));
   const prevIndex = form.integer("prevIndex", V2Code.INDEX_NOT_A_NUMBER);
   const waitIndex = Number(form.integer("waitIndex", V2Code.INDEX_NOT_A_NUMBER));

@@ -163,7 +163,8 @@ test("v2: a condition that is misspelled, or that the method lacks → refused, 
   await ask(service, api, "PUT", "/k?value=old");
   const cases = [
     ["PUT", "/k?value=new&prevvalue=other", "", 209],
-    ["PUT", "/k", "value=new&prevExists=false", 209],
+    ["PUT", "/k", "value=new&prevExists=false", 105],
+    ["PUT", "/k", "value=new&prev_exist=false", 209],
     ["PUT", "/k?value=new&prevValue=old&PrevIndex=9", "", 209],
     ["POST", "/d?value=new&prevValue=other", "", 209],
     ["POST", "/d?value=new&prevExist=true", "", 209],
@@ -181,6 +182,7 @@ test("v2: a condition that is misspelled, or that the method lacks → refused, 
   const accepted = [
     ["GET", "/k?prevvalue=other", "", "get"],
     ["PUT", "/k?value=new&preview=1", "", "set"],
+    ["PUT", "/k?value=new&prevExists=true", "", "update"],
     ["PUT", "/k?value=new&_=1", "", "set"],
     ["POST", "/d?value=new&prevExist=false&prevIndex=0", "", "create"],
     ["DELETE", "/k?prevExist=true", "prevValue=new", "compareAndDelete"],
