@@ -9,13 +9,14 @@ import {
   rmSync,
 } from "node:fs";
 import { join } from "node:path";
-import { output, ROOT } from "./command.ts";
+import { output, PackagingError, ROOT } from "./command.ts";
 import type { Architecture } from "./tree.ts";
 
 export const RUNTIME_PROJECT = join(ROOT, "tools", "runtime");
 
 /** Returns the directory of the pinned Node.js as it was published. Installs it if necessary. */
 export function pinnedRuntime(arch: Architecture): string {
+  if (process.platform !== "linux") throw new PackagingError("packaging needs a Linux machine");
   const name = `node-linux-${arch}`;
   const { optionalDependencies } = JSON.parse(
     readFileSync(join(RUNTIME_PROJECT, "package.json"), "utf8"),
@@ -27,6 +28,10 @@ export function pinnedRuntime(arch: Architecture): string {
   try {
     cpSync(RUNTIME_PROJECT, work, { recursive: true });
     installFor(arch, work);
+    // npm skips an optional package that it cannot download.
+    if (!existsSync(join(work, "node_modules", name))) {
+      throw new PackagingError(`npm could not install ${name}; check the network, and try again`);
+    }
     // Another process may have been faster.
     if (!existsSync(directory)) renameSync(join(work, "node_modules", name), directory);
   } finally {

@@ -68,7 +68,7 @@ export function finishTree(tree: string, arch: Architecture): void {
 
 /** Adds V8's compiled code, which only the tree's own Node.js can make. */
 export function compileTree(tree: string, arch: Architecture): void {
-  if (process.platform !== "linux" || arch !== process.arch) return;
+  if (arch !== process.arch) return;
   output(join(tree, "runtime/bin/node"), [
     "--random-seed=1",
     join(tree, "dist/program/compile.js"),
