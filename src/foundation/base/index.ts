@@ -21,7 +21,7 @@ export { freeBuffer } from "./free-buffer.ts";
 export { mapStrings, printable, printableLines } from "./printable.ts";
 export { ctlLine, shellLine, shellWord } from "./shell-word.ts";
 export { quote, runeLength } from "./go-quote.ts";
-export { Heap } from "./heap.ts";
+export { Heap, type HeapOrder } from "./heap.ts";
 export { humanBytes } from "./human-bytes.ts";
 export { bytesText, formatDuration, plural, secondsText, timeText } from "./measure-text.ts";
 export { IdTable } from "./id-table.ts";

@@ -106,3 +106,28 @@ test("FairQueue: under random use each item leaves once, and a lane keeps its or
     assert.ok(queue.size === waiting.size && queue.weight === weight);
   }
 });
+
+test("FairQueue: popHeaviest among 50 000 clients → it looks at one of them for each item", () => {
+  const queue = new FairQueue<Item>(1, ({ cost }) => cost);
+  const count = 50_000;
+  for (let cost = 1; cost <= count; cost += 1) {
+    const name = String(cost);
+    queue.push({ identity: name, peer: { address: name } }, Lane.SMALL, { name, cost });
+  }
+  let looks = 0;
+  for (let cost = count; cost > 0; cost -= 1) {
+    assert.equal(queue.popHeaviest(() => ++looks > 0)?.cost, cost);
+    assert.equal(looks, count - cost + 1);
+  }
+});
+
+test("FairQueue: popHeaviest follows later pushes and shifts, and skips other identities", () => {
+  const { queue, push, serve } = setUp();
+  push("a1", 4);
+  push("b1", 2);
+  assert.equal(queue.popHeaviest()?.name, "a1");
+  push("c1", 1, 9);
+  assert.equal(queue.popHeaviest((identity) => identity !== "c")?.name, "a1");
+  assert.deepEqual(serve(1), ["a1"]);
+  assert.deepEqual([queue.popHeaviest()?.name, queue.popHeaviest()?.name], ["c1", "b1"]);
+});

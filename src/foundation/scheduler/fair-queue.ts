@@ -11,7 +11,7 @@
  * Invariants: the size and weight of a flow are the sums over its children; each child is in
  * exactly one of its parent's two lists; an empty flow is forgotten once it has no debt.
  */
-import { assert, Deque } from "#base";
+import { assert, Deque, Heap, type HeapOrder } from "#base";
 import type { Lane, Requester } from "./requester.ts";
 
 /**
@@ -35,6 +35,10 @@ class Flow {
   weight = 0;
   credit: number;
   isNew = true;
+  /** How many flows its parent had adopted before it. */
+  number = 0;
+  /** Its position in the parent's heap of weights; -1 if it is not there. */
+  position = -1;
 
   constructor(key: string | Lane, credit: number) {
     this.key = key;
@@ -47,6 +51,15 @@ class Flow {
   }
 }
 
+/** A tie goes to the flow that was added last. */
+const HEAVIEST_FIRST: HeapOrder<Flow> = {
+  before: (a, b) => (a.weight - b.weight || a.number - b.number) > 0,
+  positionOf: (flow) => flow.position,
+  place: (flow, position) => {
+    flow.position = position;
+  },
+};
+
 class LaneFlow<T> extends Flow {
   readonly items = new Deque<T>();
 }
@@ -57,6 +70,11 @@ class Group<F extends Flow> extends Flow {
   readonly #new = new Deque<F>();
   readonly #backlogged = new Deque<F>();
   #newCredit: number;
+  #adopted = 0;
+  /** The children that have items. It exists only from a call of `heaviest` until none has any. */
+  #byWeight: Heap<F> | undefined;
+  /** How many children have lost their last item to `popHeaviest` since `forgetEmpty`. */
+  #emptied = 0;
 
   constructor(key: string | Lane, quantum: number) {
     super(key, quantum);
@@ -65,6 +83,7 @@ class Group<F extends Flow> extends Flow {
   }
 
   adopt(child: F): F {
+    child.number = this.#adopted++;
     this.children.set(child.key, child);
     this.#new.push(child);
     return child;
@@ -101,17 +120,45 @@ class Group<F extends Flow> extends Flow {
     if (child.isNew) this.#newCredit -= cost;
   }
 
-  /** The heaviest child that has items. A tie goes to the child that was added last. */
+  /** The heaviest child that has items and passes `isCandidate`. */
   heaviest(isCandidate?: (key: string) => boolean): F | undefined {
-    let found: F | undefined;
-    for (const child of this.children.values()) {
-      if (child.size === 0 || child.weight < (found?.weight ?? 0)) continue;
-      if (isCandidate?.(child.key as string) !== false) found = child;
+    const heap = this.#byWeight ?? this.#weigh();
+    const skipped: F[] = [];
+    let found = heap.peek();
+    while (found !== undefined && isCandidate?.(found.key as string) === false) {
+      skipped.push(heap.pop() as F);
+      found = heap.peek();
     }
+    for (const child of skipped) heap.push(child);
     return found;
   }
 
+  #weigh(): Heap<F> {
+    const heap = new Heap<F>(HEAVIEST_FIRST);
+    for (const child of this.children.values()) if (child.size > 0) heap.push(child);
+    this.#byWeight = heap;
+    return heap;
+  }
+
+  /** Changes the size and weight of a child. */
+  count(child: F, size: number, weight: number): void {
+    child.add(size, weight);
+    const heap = this.#byWeight;
+    if (heap === undefined) return;
+    if (child.size === 0) heap.remove(child);
+    else if (child.position < 0) heap.push(child);
+    else heap.update(child);
+    if (heap.size === 0) this.#byWeight = undefined;
+  }
+
+  /** Notes that a child was emptied. Forgetting takes a scan, so it waits until half of them are. */
+  emptied(): void {
+    this.#emptied += 1;
+    if (this.#emptied * 2 >= this.children.size) this.forgetEmpty();
+  }
+
   forgetEmpty(): void {
+    this.#emptied = 0;
     const isKept = (child: F): boolean => child.size > 0 || !this.children.delete(child.key);
     this.#new.retain(isKept);
     this.#backlogged.retain(isKept);
@@ -202,8 +249,8 @@ export class FairQueue<T extends object> {
     const lane = connection.heaviest() as LaneFlow<T>;
     const item = lane.items.pop() as T;
     this.#count([identity, connection, lane], item, -1);
-    if (connection.size === 0) identity.forgetEmpty();
-    if (identity.size === 0) this.#root.forgetEmpty();
+    if (connection.size === 0) identity.emptied();
+    if (identity.size === 0) this.#root.emptied();
     return item;
   }
 
@@ -230,9 +277,11 @@ export class FairQueue<T extends object> {
     return [identity, connection, connection.next()];
   }
 
-  #count(path: Path<T>, item: T, sign: 1 | -1): void {
+  #count([identity, connection, lane]: Path<T>, item: T, sign: 1 | -1): void {
     const weight = sign * this.#weightOf(item);
     this.#root.add(sign, weight);
-    for (const flow of path) flow.add(sign, weight);
+    this.#root.count(identity, sign, weight);
+    identity.count(connection, sign, weight);
+    connection.count(lane, sign, weight);
   }
 }
