@@ -172,9 +172,7 @@ function deleteRole(store: AuthStore, role: string): Outcome {
   if (store.isEnabled && role === ROOT) return errors.InvalidAuthMgmt;
   if (store.role(role) === undefined) return errors.RoleNotFound;
   store.deleteRole(role);
-  for (const name of store.userNames()) {
-    const user = store.user(name);
-    if (user?.roles.includes(role) !== true) continue;
+  for (const user of store.usersWith(role)) {
     store.putUser({ ...user, roles: user.roles.filter((other) => other !== role) });
   }
   return undefined;

@@ -100,6 +100,12 @@ export class AuthStore {
     return sortedNames(this.#users.keys());
   }
 
+  /** The users who have the role, sorted by name. */
+  usersWith(role: string): User[] {
+    const users = this.#users.values().filter(({ roles }) => roles.includes(role));
+    return sortedNames(users.map(({ name }) => name)).map((name) => this.#users.get(name) as User);
+  }
+
   roleNames(): string[] {
     return sortedNames(this.#roles.keys());
   }
