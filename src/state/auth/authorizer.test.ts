@@ -58,6 +58,18 @@ test("Authorizer: a user's permission on a lease's keys is checked once for repe
   assert.equal(put("ann", "a"), errors.PermissionDenied);
 });
 
+test("Authorizer: two users attach 10 000 keys to a lease in turn → its keys are read once", () => {
+  const { store } = setUp();
+  let reads = 0;
+  const authorizer = new Authorizer(store, () => ((reads += 1), []));
+  for (let count = 0; count < 10_000; count += 1) {
+    const caller = { username: count % 2 === 0 ? "ann" : "root", authRevision: store.revision };
+    const put = { ...emptyPutRequest(), key: `a${count}`, lease: 1n };
+    assert.equal(authorizer.checkPut(caller, put), undefined);
+  }
+  assert.equal(reads, 1);
+});
+
 test("auth changes: a plain password from etcd 3.4 → the same valid hash on every member", async () => {
   const [first, second] = [setUp(), setUp()].map(({ store }) => {
     applyAuthRequest(store, {

@@ -15,16 +15,18 @@ export type LeaseKeys = (leaseId: bigint) => Iterable<Key>;
 
 /** Beyond this many entries, the cache of lease permission checks is cleared. */
 const CHECKED_LEASES_MAX = 10_000;
+/** The users that the cache keeps for one lease. Beyond them, the earliest is dropped. */
+const CHECKED_USERS_MAX = 16;
 
 export class Authorizer {
   readonly #store: AuthReader;
   readonly #leaseKeys: LeaseKeys;
   /**
-   * Caches, per lease, a user who may write all its keys at auth revision `#checkedRevision`.
+   * Caches, per lease, users who may write all its keys at auth revision `#checkedRevision`.
    * Otherwise attaching n keys to a lease would cost n^2 checks. The cache never changes a result:
    * only `checkPut` writes it, and every key is attached by a put that passed `checkPut`.
    */
-  readonly #checkedLeases = new Map<bigint, string>();
+  readonly #checkedLeases = new Map<bigint, readonly string[]>();
   #checkedRevision = 0;
 
   constructor(store: AuthReader, leaseKeys: LeaseKeys) {
@@ -66,7 +68,7 @@ export class Authorizer {
   checkPut(caller: Caller, put: PutRequest): Denial {
     if (!this.#store.isEnabled) return undefined;
     const denial = this.#checkPutKey(caller, put) ?? this.checkLease(caller, "write", put.lease);
-    if (denial === undefined && put.lease !== 0n) this.#noteChecked(caller, put.lease);
+    if (denial === undefined && put.lease !== 0n) this.#noteChecked(caller, put);
     return denial;
   }
 
@@ -130,15 +132,20 @@ export class Authorizer {
   #isChecked({ username, authRevision }: Caller, leaseId: bigint): boolean {
     const { revision } = this.#store;
     const isCurrent = this.#checkedRevision === revision && authRevision >= revision;
-    return isCurrent && this.#checkedLeases.get(leaseId) === username;
+    return isCurrent && this.#checkedLeases.get(leaseId)?.includes(username) === true;
   }
 
-  #noteChecked({ username }: Caller, leaseId: bigint): void {
+  #noteChecked({ username }: Caller, { key, lease }: PutRequest): void {
     const { revision } = this.#store;
     if (this.#checkedRevision !== revision || this.#checkedLeases.size > CHECKED_LEASES_MAX) {
       this.#checkedLeases.clear();
       this.#checkedRevision = revision;
     }
-    this.#checkedLeases.set(leaseId, username);
+    const known = this.#checkedLeases.get(lease) ?? [];
+    if (known.length === 1 && known[0] === username) return;
+    const others = known.filter(
+      (one) => one !== username && this.#store.may(one, "write", key, ""),
+    );
+    this.#checkedLeases.set(lease, [...others, username].slice(-CHECKED_USERS_MAX));
   }
 }
