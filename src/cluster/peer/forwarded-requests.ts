@@ -1,5 +1,5 @@
 /** Client side of the peer RPCs other than Raft messages (PE-06 to PE-12). */
-import { assert } from "#base";
+import { assert, Deque } from "#base";
 import { errors, type EtcdError } from "#errors";
 import { formatId } from "#datadir";
 import { type Connection, readAll, statusText } from "#io";
@@ -73,7 +73,7 @@ export class ForwardedRequests {
   #inFlight = 0;
   /** How many responses the peer has sent. A response is counted as soon as it begins to arrive. */
   #responses = 0;
-  readonly #waiting: Waiter[] = [];
+  readonly #waiting = new Deque<Waiter>();
 
   constructor(context: Context, picker: UrlPicker, metrics: TransportMetrics) {
     this.#context = context;
@@ -233,7 +233,7 @@ export class ForwardedRequests {
       return await this.#requestNow(request);
     } catch (error) {
       const isUnreachable = this.#responses === responses;
-      if (isUnreachable) for (const waiter of this.#waiting.splice(0)) waiter.fail(error);
+      while (isUnreachable && this.#waiting.first !== undefined) this.#waiting.shift()?.fail(error);
       throw error;
     } finally {
       // Defer the next request: the connection is reusable only once this response is handled.
