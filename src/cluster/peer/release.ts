@@ -3,7 +3,7 @@ import type { HttpHeaders } from "#io";
 import type { PeerRelease } from "#peer-api";
 import { compareVersions, HEADER, parseVersion } from "./versions.ts";
 
-/** The oldest release that this one works beside. Each release states it anew. */
+/** The oldest release that this one works beside. */
 const OLDEST_PEER = [0, 8, 0] as const;
 
 /** Reads a peer's release from the headers of its stream request, or of its accepting response. */
@@ -16,9 +16,9 @@ export function releaseOf(headers: HttpHeaders): PeerRelease {
 }
 
 /**
- * Returns an error message if the peer's Holdfast release is too old to exchange Raft messages with,
- * else undefined. A later release decides for itself whether to accept us. etcd peers are checked in
- * versions.ts.
+ * Returns an error message if the peer's Holdfast release is too old to exchange Raft messages
+ * with, else undefined. A later release decides for itself whether to accept us. etcd peers are
+ * checked in versions.ts.
  */
 export function skewError(ownVersion: string, headers: HttpHeaders): string | undefined {
   const version = headers[HEADER.holdfastVersion] ?? "";

@@ -1,6 +1,6 @@
 /**
- * The rows that say whether authentication is on: etcd's `authEnabled`, and a second row, which etcd
- * ignores, that says whether the first is enforced or suspended. Only a migration of #datadir
+ * The rows that say whether authentication is on: etcd's `authEnabled`, and a second row, which
+ * etcd ignores, that says whether the first is enforced or suspended. Only a migration of #datadir
  * suspends it.
  */
 import type { Backend } from "#backend";
