@@ -74,7 +74,7 @@ const REQUESTS = [
  * (etcd-access-bugs.test.ts).
  */
 function intended(verdict: string): string {
-  const isOutdated = /from before a|that the restore removed/.test(verdict);
+  const isOutdated = /from before a|that the restore removed|of revision 0/.test(verdict);
   return isOutdated ? verdict.replace(/: .*/, `: 3 ${errors.AuthOldRevision.message}`) : verdict;
 }
 

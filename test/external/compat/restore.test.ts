@@ -122,7 +122,7 @@ test("restore: real etcd's snapshot → Holdfast has its keys, leases, revision 
 }, async () => {
   const directory = join(root, "from-etcd");
   const at = await ports();
-  await restore(theirs, directory, at);
+  await restore(theirs, directory, at, "--bump-revision=0");
   own = await start("holdfast", {
     dataDirectory: directory,
     ports: at,
@@ -232,6 +232,7 @@ test("restore: three members from one file → one cluster with the keys of the 
       const answer = await utl(
         ...["snapshot", "restore", theirs, "--data-dir", dataDirectory, "--name", name],
         ...["--initial-cluster", cluster, "--initial-advertise-peer-urls", peer],
+        "--bump-revision=0",
       );
       assert.equal(answer.code, 0, answer.stderr);
       const flags = ["--name", name, "--initial-cluster", cluster, "--compat", COMPARED_SERIES];
@@ -262,7 +263,7 @@ test("restore: a member joins the restored cluster → it receives a snapshot (U
 }, async () => {
   const directory = join(root, "joined");
   const at = await ports();
-  await restore(theirs, directory, at);
+  await restore(theirs, directory, at, "--bump-revision=0");
   const first = await start("holdfast", { dataDirectory: directory, ports: at });
   const joins = await ports();
   const peer = `http://127.0.0.1:${joins.peer}`;

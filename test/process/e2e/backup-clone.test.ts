@@ -8,6 +8,7 @@ import { runUtl } from "#utl";
 import { prove } from "../../support/fixtures/proof.ts";
 import { ctl } from "../../support/harness/ctl.ts";
 import { Operator } from "../../support/harness/operator.ts";
+import { freePort } from "../../support/harness/ports.ts";
 import {
   http,
   poll,
@@ -30,10 +31,13 @@ test("backups: a clone writes to the member's location → health reports it, an
   const root = temporaryDirectory("backup-clone");
   const location = join(root, "backups");
   const from = `--from=${location}`;
+  // The clone keeps the original's address, so that only its log can reveal it.
+  const ports = { client: await freePort(), peer: await freePort() };
   const serve = async (name: string, flags: string[], isReadyAwaited = true): Promise<Server> => {
     const dataDirectory = join(root, name);
     const server = await start("holdfast", {
       dataDirectory,
+      ...(name !== "unattended" && { ports }),
       flags,
       isReadyAwaited,
       env: TIME_JUMP_ENV,

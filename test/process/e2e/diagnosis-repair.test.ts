@@ -1,8 +1,6 @@
 /** States of real members whose repair is under way or blocked, and the commands they suggest. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { cpSync, renameSync } from "node:fs";
-import { createServer } from "node:http";
 import { type TestContext, test } from "node:test";
 import { type Finding, findingText, type StateName } from "#runbook";
 import { prove } from "../../support/fixtures/proof.ts";
@@ -153,17 +151,14 @@ test("diagnosis: a wiped member took writes in a new cluster that has no incarna
   renameSync(m2.dataDirectory, `${m2.dataDirectory}.copy`);
   m3.wipe();
 
-  // A fake etcd peer keeps the new cluster from getting an incarnation ID (its unique identity).
-  const etcd = createServer((request, response) => {
-    response.statusCode = request.url === "/version" ? 200 : 404;
-    response.end(JSON.stringify({ etcdserver: "3.7.0", etcdcluster: "not_decided" }));
-  });
-  t.after(() => etcd.close().closeAllConnections());
-  await once(etcd.listen(m1.place.peerPort, m1.place.peerHost), "listening");
-  await Promise.all([m2.start(), m3.start()]);
+  // An empty etcd in place of m1 keeps the new cluster from getting an incarnation ID.
+  renameSync(m1.dataDirectory, `${m1.dataDirectory}.copy`);
+  m1.kind = "etcd";
+  await Promise.all(three.members.map((member) => member.start()));
   await put(m3, "new");
-  for (const member of [m2, m3]) await member.stop();
-  etcd.close().closeAllConnections();
+  for (const member of three.members) await member.stop();
+  m1.kind = "holdfast";
+  putBack(m1);
   putBack(m2);
   await Promise.all([m1.start(), m2.start()]);
 

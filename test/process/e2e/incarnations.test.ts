@@ -35,13 +35,11 @@ async function cluster(t: TestContext, members = 3): Promise<ProcessCluster> {
   return started;
 }
 
-/** m2 and m3 lose their disks, bootstrap again and take writes; m1 returns with the old data. */
+/** All boot without their volumes, bootstrap again and take writes; m1 gets its volume back. */
 async function split(t: TestContext, flags: readonly string[] = []): Promise<ProcessCluster> {
   const three = await cluster(t);
   const [m1, m2, m3] = three.members as Three;
-  for (const member of three.members) await member.stop();
-  for (const member of [m2, m3]) member.wipe();
-  await Promise.all([m2.start(), m3.start()]);
+  await three.bootstrapAgain(m1);
   for (const key of ["new1", "new2"]) await put(m2, key);
   for (const member of [m2, m3]) await untilIncarnation(member);
   for (const member of [m2, m3]) await member.stop();

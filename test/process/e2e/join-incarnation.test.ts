@@ -18,9 +18,7 @@ test("--join-incarnation: the side to discard has replaced a wiped member → ev
   const [survivor, first, ...others] = cluster.members;
   const flag = `--join-incarnation=${await untilIncarnation(survivor)}`;
   await put(survivor, "old");
-  await Promise.all(cluster.members.map((member) => member.stop()));
-  for (const member of [first, ...others]) member.wipe();
-  await Promise.all([first, ...others].map((member) => member.start()));
+  await cluster.bootstrapAgain(survivor);
   await put(first, "new");
   survivor.launch();
   await advice(survivor, "incarnation-conflict");

@@ -64,6 +64,7 @@ class Move {
     await holdfast("pki", "init", move.#secret);
     await holdfast("pki", "client", "app", secret, `--out=${join(move.fleet.directory, "app")}`);
     if (move.oldFiles) appendFileSync(move.newFiles.ca, readFileSync(move.oldFiles.ca));
+    move.fleet.firstHosts = 3;
     for (const host of move.voters) move.launch(host, "old");
     for (const host of move.voters) await move.ready(host);
     if (!isFleet) return move;

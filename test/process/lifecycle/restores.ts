@@ -54,8 +54,7 @@ export async function restoreSnapshot(site: Site, tool = "holdfast utl"): Promis
   const token = { "restored-1": `token-${site.token}` };
   if (has(site, "fleet")) {
     const restoration = command("restore.md: Restore a fleet to an earlier state", "restore", {
-      "--from s3://my-backups/prod --to-revision 300450":
-        "snap.db --bump-revision 1000000000 --mark-compacted",
+      "--from s3://my-backups/prod --to-revision 300450": "snap.db",
       "/var/lib/holdfast": site.directories(first),
       "$(hostname)": `h${first}`,
       $url: site.url(first, 2380),
@@ -67,6 +66,9 @@ export async function restoreSnapshot(site: Site, tool = "holdfast utl"): Promis
     for (const host of site.hosts) {
       const restoration = command("restore.md: Restore from a snapshot", "restore", {
         "holdfast utl": tool,
+        ...(tool !== "holdfast utl" && {
+          "snap.db": "snap.db --bump-revision 1000000000 --mark-compacted",
+        }),
         "--name m1": `--name h${host}`,
         "m1.etcd": site.directories(host),
         "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380":

@@ -128,6 +128,8 @@ for (const kept of ["/common", "/new"]) {
       scene.wipe(h2, h3);
       const flags = ["--bootstrap-expect=2", `--join=${h2.peerUrl},${h3.peerUrl}`];
       for (const host of [h2, h3]) scene.startWith(host, scene.mode === "agents" ? flags : []);
+      // Without agents, the first election needs h1 too.
+      if (scene.mode !== "agents") await scene.bootWithoutVolumes(h1);
       await scene.put(h2, "/new");
       await scene.keysOn(h3);
       scene.start(h1);

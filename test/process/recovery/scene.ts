@@ -84,6 +84,16 @@ export class Scene {
     };
   }
 
+  /** Runs the stopped host with empty volumes until it serves, and then puts its own back. */
+  async bootWithoutVolumes(host: Host): Promise<void> {
+    for (const path of volumesOf(host)) renameSync(path, `${path}.unmounted`);
+    this.start(host);
+    await this.keysOn(host);
+    await this.kill(host);
+    this.wipe(host);
+    for (const path of volumesOf(host)) renameSync(`${path}.unmounted`, path);
+  }
+
   async snapshot(host: Host, name = "snapshot"): Promise<string> {
     const path = `${host.directory}.${name}`;
     await this.operator(host).ctl(`snapshot save ${path}`);

@@ -72,7 +72,7 @@ for (const [version, release] of Object.entries(RELEASES)) {
   });
 
   for (const [what, source] of [
-    ["snapshot", ["snap.db"]],
+    ["snapshot", ["snap.db", "--bump-revision=0"]],
     ["backups", ["--from=backups", "--bump-revision=0"]],
   ] as const) {
     test(`stored data of ${release}: ${what} restored → the same state`, { skip }, async (t) => {

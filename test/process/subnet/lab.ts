@@ -314,6 +314,8 @@ export class Lab {
       ...program,
       "snapshot",
       "restore",
+      // The agents must cope with revisions that go back.
+      ...(this.#kind === "etcd" ? [] : ["--bump-revision=0"]),
       join(this.directory, "snapshot.db"),
       ...this.#identity,
     ]);

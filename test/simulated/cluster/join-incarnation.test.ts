@@ -18,8 +18,11 @@ async function twoIncarnations(seed: number) {
   const { incarnation: old = "", currentRevision } = survivor.running;
   survivor.crash();
   for (const node of nodes) node.listedUrls = nodes.flatMap((one) => one.peerUrls);
-  for (const node of wiped) node.wipe();
-  await cluster.settled(Promise.all(wiped.map((node) => node.start())));
+  // All boot without their volumes, and then the survivor gets its own back.
+  const volume = survivor.image();
+  for (const node of nodes) node.wipe();
+  await cluster.startAll();
+  survivor.putBack(volume);
   await cluster.untilLeader();
   for (const key of ["new", "newer"]) await cluster.put(key, "v");
   await cluster.run(1_000);

@@ -44,18 +44,25 @@ async function startWithClone(t: TestContext) {
   clone.node.putBack(candidate.node.image());
   clone.start();
   await cluster.run(15_000);
-  return { cluster, until, candidate, second, third, clone };
+  return { world, cluster, until, candidate, second, third, clone };
 }
 
 test("bootstrap: a clone has a vote when its original returns → a cluster is created", async (t) => {
-  const { cluster, until, candidate, second, third, clone } = await startWithClone(t);
-  // The second host has the candidate's last report, and the third sees only the clone.
+  const { world, cluster, until, candidate, second, third, clone } = await startWithClone(t);
+  // The candidate's DNS record vanishes while it is down, and the second host's disk hangs.
+  world.srvRecords = () => world.hosts.flatMap(({ agent, node }) => (agent ? node.peerUrls : []));
+  const { diskMsMax } = second;
+  second.diskMsMax = 3_600_000;
   candidate.crash();
   third.start();
-  await cluster.run(15_000);
-  assert.equal(third.agent?.report().pledge, clone.agent?.report().ticket);
-  assert.notEqual(second.agent?.report().pledge, clone.agent?.report().ticket);
+  const ticket = () => clone.agent?.report().ticket;
+  await until("a vote for the clone", () => third.agent?.report().pledge === ticket());
+  assert.notEqual(second.agent?.report().pledge, ticket());
+  second.crash();
   candidate.start();
+  await cluster.run(5_000);
+  second.diskMsMax = diskMsMax;
+  second.start();
   await until("a leader", () => cluster.leader() !== undefined);
 });
 
@@ -75,4 +82,21 @@ test("bootstrap: the candidate creates the cluster and crashes beside a clone of
   await until("the others enter it", () =>
     others.every(({ agent }) => agent?.report().cluster?.id === id),
   );
+});
+
+test("bootstrap: a majority of the hosts boots without its volumes → no empty cluster, and they name the third", async (t) => {
+  const world = startThreeHosts(1);
+  const { cluster, hosts } = world;
+  t.after(() => cluster.abandon());
+  const [first, second] = hosts;
+  await untilIn(cluster)("three members", () => hosts.every(({ node }) => node.member));
+  for (const host of hosts) host.crash();
+  Object.assign(world.settings, { bootstrapExpect: 2 });
+  for (const host of [first, second]) {
+    host.node.wipe();
+    host.start();
+  }
+  await cluster.run(60_000);
+  assert.equal(cluster.leader(), undefined);
+  assert.match(first.agent?.report().note ?? "", /does not respond and may already have a cluster/);
 });

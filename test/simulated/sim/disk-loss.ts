@@ -42,7 +42,7 @@ export async function simulateDiskLoss(seed: number, traceFile?: string): Promis
     },
     ...(traceFile === undefined ? {} : { traceFile }),
   });
-  const run = new DiskLossRun(cluster, prng);
+  const run = new DiskLossRun(cluster, prng, seed % 5 !== 3);
   let failure: Failure | undefined;
   try {
     await run.play();
@@ -59,9 +59,12 @@ class DiskLossRun {
   readonly #prng: Prng;
   /** Host -> the incarnation ID (unique to each bootstrap) of the cluster whose keys it holds. */
   readonly #held = new Map<ClusterNode, string>();
+  /** Whether the survivors of a wiped majority first boot without their volumes too. */
+  readonly #mayBootstrap: boolean;
   #writes = 0;
 
-  constructor(cluster: SimulatedCluster, prng: Prng) {
+  constructor(cluster: SimulatedCluster, prng: Prng, mayBootstrap: boolean) {
+    this.#mayBootstrap = mayBootstrap;
     this.#cluster = cluster;
     this.#prng = prng;
     this.story = [`${cluster.nodes.length} members`];
@@ -102,9 +105,19 @@ class DiskLossRun {
       node.wipe();
       this.#held.delete(node);
     }
+    const isBootstrapped =
+      this.#mayBootstrap && away !== "running" && count >= quorumSize(nodes.length);
+    if (isBootstrapped) await this.#bootstrapWithout(survivors);
     if (away === "down") for (const node of survivors) node.crash();
-    if (away === "cut off") cluster.network.partition([wiped.map(hostOf), survivors.map(hostOf)]);
+    if (away === "cut off") {
+      cluster.network.partition([wiped.map(hostOf), survivors.map(hostOf)]);
+      for (const node of survivors) await this.#start(node);
+    }
     await this.#churn(wiped);
+    const leader = wiped.find((node) => node === cluster.leader());
+    if (leader && first && !isBootstrapped && leader.running.incarnation !== before?.incarnation) {
+      throw new CheckFailed("no empty cluster beside a listed host", `${leader.host} leads one`);
+    }
     if (first !== undefined && isForced) await this.#force(first);
     cluster.network.heal();
     for (const node of this.#shuffled(cluster.nodes)) {
@@ -121,6 +134,16 @@ class DiskLossRun {
     const isOld = cluster.live[0]?.running.incarnation === before?.incarnation;
     if (isOld) this.#expectKeys(cluster.nodes, before?.keys ?? []);
     this.story.push(isOld ? "old data kept" : "new data kept");
+  }
+
+  /** The survivors boot without their volumes until there is an empty cluster, and stop again. */
+  async #bootstrapWithout(survivors: readonly ClusterNode[]): Promise<void> {
+    const cluster = this.#cluster;
+    const volumes = survivors.map((node) => ({ node, image: node.image() }));
+    for (const node of survivors) node.wipe();
+    await cluster.startAll();
+    for (const { node, image } of volumes) node.putBack(image);
+    this.story.push("bootstrapped again");
   }
 
   /** The wiped hosts start, take writes if they can, and are restarted. */

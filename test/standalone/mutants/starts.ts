@@ -19,6 +19,18 @@ export const STARTS: readonly Mutant[] = [
     trial: { kind: "test", file: SIMULATED, name: "without their volumes" },
   },
   {
+    name: "start-empty-fleet-ignores-silent-host",
+    story: "Holdfast 0.8: empty agents created a cluster while the host with the data was down.",
+    patches: [
+      {
+        file: "src/cluster/fleet/host/bootstrap.ts",
+        search: "(isRestore ? bootstrapExpect : 1)",
+        replace: "(isRestore ? 1 : bootstrapExpect)",
+      },
+    ],
+    trial: { kind: "test", file: "test/simulated/fleet/sim-bootstrap.test.ts", name: "volumes" },
+  },
+  {
     name: "start-old-copy-votes",
     story: "As in etcd, an old copy of a directory elects a leader that lacks acknowledged writes.",
     patches: [{ file: RECOVERY, search: '"strict" || this.#isCopyInDoubt', replace: '"strict"' }],

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { mkdirSync, rmSync } from "node:fs";
+import { mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { METHODS, TestClient } from "./client.ts";
 import {
@@ -436,6 +436,21 @@ export class ProcessCluster implements TestCluster<ClusterMember> {
       const answer = await client.call(METHODS.moveLeader, { targetId }, { deadlineMs: 3_000 });
       return answer.ok ? answer.value : answer.refusal.message;
     });
+  }
+
+  /**
+   * All members boot without their volumes, and create an empty cluster with the same IDs. Then
+   * `survivor` is stopped, and gets its volume back.
+   */
+  async bootstrapAgain(survivor: ClusterMember): Promise<void> {
+    await Promise.all(this.members.map((member) => member.stop()));
+    const volume = `${survivor.dataDirectory}.unmounted`;
+    renameSync(survivor.dataDirectory, volume);
+    for (const member of this.members) member.wipe();
+    await Promise.all(this.members.map((member) => member.start()));
+    await survivor.stop();
+    survivor.wipe();
+    renameSync(volume, survivor.dataDirectory);
   }
 
   /** Kills what runs and removes every directory. */

@@ -12,6 +12,21 @@ test("decideHost: a host that had data falls silent → no cluster is created un
   assert.equal(decideHost(self, [host("r")], undefined, [], emptied).kind, "bootstrap");
 });
 
+test("decideHost: --initial-restore-from holds no backups → no empty cluster, unless a host can restore", () => {
+  const self = host("a", { bootstrapExpect: 1, missingBackups: "/backups" });
+  assert.match(
+    JSON.stringify(decideHost(self, [], undefined)),
+    /a finds no backups in .*\/backups/,
+  );
+  const other = host("b", { bootstrapExpect: 1, backups: "restorable" });
+  assert.doesNotMatch(JSON.stringify(decideHost(self, [other], undefined)), /finds no backups/);
+});
+
+test("decideHost: --bootstrap-expect 1, and a listed host is silent → no cluster is created", () => {
+  const self = host("a", { bootstrapExpect: 1, silent: ["http://b:2380"] });
+  assert.match(JSON.stringify(decideHost(self, [], undefined)), /does not respond.*http:\/\/b/);
+});
+
 test("decideHost: another host restores the cluster → the wait names the restore", () => {
   const waitOf = (backups: "none" | "restorable", more = {}) => {
     const opening = host("r", { hasData: true, isOpening: true, ...more });
