@@ -69,6 +69,7 @@ test("watch: a consumer that applies its events equals the store, and gets none 
       while (!isOver) {
         const { signal } = control;
         await follow(signal).catch((error: unknown) => {
+          expectClientError(error);
           const isGone = error instanceof CompactedError || error instanceof ClusterResetError;
           const isTimeout = error instanceof ClientError && error.id === "DeadlineExceeded";
           assert.ok(signal.aborted || isGone || isTimeout, error as Error);
