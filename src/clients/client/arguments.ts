@@ -70,8 +70,10 @@ export function oneOf<const N extends string>(...names: readonly N[]): Reader<N>
 
 export function listOf<T>(read: Reader<T>): Reader<T[]> {
   return (given, name) => {
-    if (Array.isArray(given)) return Array.from(given, (item) => read(item, `each of ${name}`));
-    throw new TypeError(`${name} must be an array, not ${shown(given)}`);
+    if (!Array.isArray(given)) throw new TypeError(`${name} must be an array, not ${shown(given)}`);
+    const items: T[] = [];
+    for (const item of given) items.push(read(item, name));
+    return items;
   };
 }
 
@@ -91,6 +93,11 @@ export function borrowBytes(given: unknown, name: string): Buffer {
 export function readBytes(given: unknown, name: string): Buffer {
   const bytes = borrowBytes(given, name);
   return typeof given === "string" ? bytes : Buffer.from(bytes);
+}
+
+/** Like `readBytes`, but keeps text as it is, which spares most requests a Buffer for their key. */
+export function readKey(given: unknown): string | Buffer {
+  return typeof given === "string" && given.isWellFormed() ? given : readBytes(given, "the key");
 }
 
 /** Refuses the arguments after the first `count`, for a method that could be given options. */

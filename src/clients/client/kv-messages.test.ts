@@ -1,10 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { putRequestOf, spanOf as wireSpanOf } from "./kv-messages.ts";
-import type { Bytes, KeySpan } from "./types.ts";
-
-const spanOf = (key: Bytes, span: KeySpan, namespace: string) =>
-  wireSpanOf(Buffer.from(key), span, namespace);
+import { putRequestOf, spanOf } from "./kv-messages.ts";
 
 test("spanOf: encodes one key, a range, a prefix, an open range and all keys", () => {
   assert.deepEqual(spanOf("k", {}, ""), { key: "k", rangeEnd: "" });
@@ -26,5 +22,5 @@ test("spanOf: no range extends outside the namespace", () => {
 });
 
 test("putRequestOf: an empty key → gets no namespace, so that the server refuses it", () => {
-  assert.equal(putRequestOf(Buffer.alloc(0), Buffer.from("v"), {}, "n/").key, "");
+  assert.equal(putRequestOf("", Buffer.from("v"), {}, "n/").key, "");
 });

@@ -1,5 +1,5 @@
 /** Converts KV arguments to wire messages, and wire responses to the public types. */
-import { endOfPrefix, type Key } from "#base";
+import { endOfPrefix, type Key, latin1FromBytes, latin1FromText } from "#base";
 import {
   decodeDeleteRangeResponse,
   decodeHeaderOf,
@@ -20,6 +20,7 @@ import {
   type TxnResponse as WireTxnResponse,
 } from "#wire";
 import type {
+  Bytes,
   DeleteRequest,
   DeleteResponse,
   GetRequest,
@@ -33,15 +34,23 @@ import type {
   TxnResult,
 } from "./types.ts";
 
+const ASCII = /^[\0-\x7f]*$/;
+
+/** Converts a key to its form in a message, a Latin-1 string with one character per byte. */
+function keyOf(key: Bytes): Key {
+  if (typeof key !== "string") return latin1FromBytes(key);
+  return ASCII.test(key) ? key : latin1FromText(key);
+}
+
 /** `key` and `rangeEnd` as sent, with the namespace prefix. */
 export interface WireSpan {
   readonly key: Key;
   readonly rangeEnd: Key;
 }
 
-export function spanOf(key: Buffer, span: KeySpan, namespace: Key): WireSpan {
-  let start = key.toString("latin1");
-  let end: Key = span.rangeEnd === undefined ? "" : Buffer.from(span.rangeEnd).toString("latin1");
+export function spanOf(key: Bytes, span: KeySpan, namespace: Key): WireSpan {
+  let start = keyOf(key);
+  let end: Key = span.rangeEnd === undefined ? "" : keyOf(span.rangeEnd);
   if (span.prefix === true) end = start === "" ? "\0" : endOfPrefix(start);
   else if (span.fromKey === true) end = "\0";
   // In a range, an empty start key means the smallest possible key.
@@ -61,7 +70,7 @@ const TARGETS = {
   value: SortTarget.VALUE,
 };
 
-export function rangeRequestOf(key: Buffer, get: GetRequest, namespace: Key): RangeRequest {
+export function rangeRequestOf(key: Bytes, get: GetRequest, namespace: Key): RangeRequest {
   const span = spanOf(key, get, namespace);
   return {
     key: span.key,
@@ -81,12 +90,12 @@ export function rangeRequestOf(key: Buffer, get: GetRequest, namespace: Key): Ra
 }
 
 export function putRequestOf(
-  key: Buffer,
+  key: Bytes,
   value: Buffer,
   put: PutRequest,
   namespace: Key,
 ): WirePutRequest {
-  const inner = key.toString("latin1");
+  const inner = keyOf(key);
   return {
     // Leave an empty key unprefixed, so that the server rejects it.
     key: inner === "" ? "" : namespace + inner,
@@ -99,7 +108,7 @@ export function putRequestOf(
 }
 
 export function deleteRequestOf(
-  key: Buffer,
+  key: Bytes,
   request: DeleteRequest,
   namespace: Key,
 ): DeleteRangeRequest {

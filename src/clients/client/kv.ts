@@ -8,6 +8,7 @@ import {
   readFlag,
   readFunction,
   readId,
+  readKey,
   readPositive,
   refuseMore,
   refuseTogether,
@@ -79,7 +80,7 @@ export class Kv {
 
   /** Reads a key or a range of keys. The read is linearizable unless `serializable` is set. */
   async get(key: Bytes, options?: GetOptions): Promise<RangeResponse> {
-    return await this.#store.get(borrowBytes(key, "the key"), readGet(options, "kv.get"));
+    return await this.#store.get(readKey(key), readGet(options, "kv.get"));
   }
 
   /**
@@ -99,7 +100,7 @@ export class Kv {
    */
   async getStream(key: Bytes, options?: GetOptions): Promise<RangeResponse> {
     const read = readGet(options, "kv.getStream");
-    return await this.#store.getStream(borrowBytes(key, "the key"), read);
+    return await this.#store.getStream(readKey(key), read);
   }
 
   /** Creates a key, or replaces its value. */
@@ -113,14 +114,14 @@ export class Kv {
         put,
       );
     }
-    const name = borrowBytes(key, "the key");
+    const name = readKey(key);
     const bytes = borrowBytes(value, "the value");
     return await fenced(put, (call) => this.#store.put(name, bytes, call));
   }
 
   /** Deletes a key or a range of keys. A missing key is not an error. */
   async delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResponse> {
-    const name = borrowBytes(key, "the key");
+    const name = readKey(key);
     return await fenced(readDelete(options, "kv.delete"), (call) => this.#store.delete(name, call));
   }
 

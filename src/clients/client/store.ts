@@ -14,6 +14,7 @@ import { LockLostError } from "./lock-lost.ts";
 import { METHODS, STREAMS } from "./methods.ts";
 import { op, type TxnParts, txnRequestOf } from "./txn.ts";
 import type {
+  Bytes,
   CommitOptions,
   DeleteOptions,
   DeleteResponse,
@@ -46,14 +47,14 @@ export class Store {
     };
   }
 
-  get(key: Buffer, options: GetOptions): Promise<RangeResponse> {
+  get(key: Bytes, options: GetOptions): Promise<RangeResponse> {
     const request = rangeRequestOf(key, options, this.#namespace);
     const { range } = this.#methods;
     if (options.withIncarnation !== true) return this.#core.unary(range, request, options);
     return this.#core.unaryWithIncarnation(range, request, options);
   }
 
-  async getStream(key: Buffer, options: GetOptions): Promise<RangeResponse> {
+  async getStream(key: Bytes, options: GetOptions): Promise<RangeResponse> {
     const request = rangeRequestOf(key, options, this.#namespace);
     const stream = await this.#core.ask(STREAMS.rangeStream, request, options);
     try {
@@ -65,7 +66,7 @@ export class Store {
     }
   }
 
-  put(key: Buffer, value: Buffer, options: PutOptions): Promise<PutResponse> {
+  put(key: Bytes, value: Buffer, options: PutOptions): Promise<PutResponse> {
     if (options.fence === undefined) {
       const request = putRequestOf(key, value, options, this.#namespace);
       return this.#core.unary(this.#methods.put, request, options);
@@ -77,7 +78,7 @@ export class Store {
     });
   }
 
-  delete(key: Buffer, options: DeleteOptions): Promise<DeleteResponse> {
+  delete(key: Bytes, options: DeleteOptions): Promise<DeleteResponse> {
     if (options.fence === undefined) {
       const request = deleteRequestOf(key, options, this.#namespace);
       return this.#core.unary(this.#methods.deleteRange, request, options);

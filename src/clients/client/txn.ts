@@ -19,6 +19,7 @@ import {
   reader,
   readId,
   readInteger,
+  readKey,
 } from "./arguments.ts";
 import { deleteRequestOf, putRequestOf, rangeRequestOf, spanOf } from "./kv-messages.ts";
 import { checkSpan, DELETE, GET, PUT, SPAN } from "./option-rules.ts";
@@ -39,9 +40,9 @@ export type Op = {
   /** @internal Shows that the arguments have been checked and copied. */
   readonly madeBy: "op";
 } & (
-  | { readonly kind: "get"; readonly key: Buffer; readonly get: GetRequest }
-  | { readonly kind: "put"; readonly key: Buffer; readonly value: Buffer; readonly put: PutRequest }
-  | { readonly kind: "delete"; readonly key: Buffer; readonly request: DeleteRequest }
+  | { readonly kind: "get"; readonly key: Bytes; readonly get: GetRequest }
+  | { readonly kind: "put"; readonly key: Bytes; readonly value: Buffer; readonly put: PutRequest }
+  | { readonly kind: "delete"; readonly key: Bytes; readonly request: DeleteRequest }
   | { readonly kind: "txn"; readonly txn: TxnParts }
 );
 
@@ -72,9 +73,15 @@ const readLists = optionsReader<TxnParts>({
 });
 
 export const readParts: Reader<TxnParts> = (given, method) => {
-  // A builder has the three lists as its only properties.
-  const isBuilder = typeof (given as TxnBuilder | undefined)?.andThen === "function";
-  const parts = readLists(isBuilder ? { ...(given as TxnParts) } : given, method);
+  const builder = given as TxnBuilder | undefined;
+  if (typeof builder?.andThen === "function") {
+    return {
+      compare: readCompares(builder.compare, "each condition"),
+      success: readOps(builder.success, "each operation"),
+      failure: readOps(builder.failure, "each operation"),
+    };
+  }
+  const parts = readLists(given, method);
   if (parts.compare && parts.success && parts.failure) return parts;
   throw new TypeError(`${method} needs the three arrays compare, success and failure`);
 };
@@ -92,7 +99,7 @@ function compared(
 ): Compare {
   return {
     madeBy: "compare",
-    key: readBytes(key, "the key"),
+    key: readKey(key),
     span: readSpan(span, "compare"),
     relation: readRelation(relation, "the relation"),
     operand,
@@ -134,14 +141,14 @@ export const op = {
   get: (key: Bytes, get?: GetRequest): Op => ({
     madeBy: "op",
     kind: "get",
-    key: readBytes(key, "the key"),
+    key: readKey(key),
     get: readGet(get, "op.get"),
   }),
   /** Writes a key. To make the key expire, pass a `lease`; `ttlSeconds` is not accepted. */
   put: (key: Bytes, value: Bytes, put?: PutRequest): Op => ({
     madeBy: "op",
     kind: "put",
-    key: readBytes(key, "the key"),
+    key: readKey(key),
     value: readBytes(value, "the value"),
     put: readPut(put, "op.put"),
   }),
@@ -149,7 +156,7 @@ export const op = {
   delete: (key: Bytes, request?: DeleteRequest): Op => ({
     madeBy: "op",
     kind: "delete",
-    key: readBytes(key, "the key"),
+    key: readKey(key),
     request: readDelete(request, "op.delete"),
   }),
   /** Runs a nested transaction. */
@@ -218,19 +225,19 @@ export class TxnBuilder implements TxnParts {
 
   /** Adds conditions, which must all hold. */
   if(...compares: readonly Compare[]): this {
-    this.compare.push(...readCompares(compares, "the conditions"));
+    this.compare.push(...readCompares(compares, "each condition"));
     return this;
   }
 
   /** Adds operations that run if all compares hold. */
   andThen(...ops: readonly Op[]): this {
-    this.success.push(...readOps(ops, "the operations"));
+    this.success.push(...readOps(ops, "each operation"));
     return this;
   }
 
   /** Adds operations that run if any compare fails. */
   orElse(...ops: readonly Op[]): this {
-    this.failure.push(...readOps(ops, "the operations"));
+    this.failure.push(...readOps(ops, "each operation"));
     return this;
   }
 

@@ -88,7 +88,7 @@ export type Relation = "=" | "!=" | ">" | "<";
 /** One condition; made by `compare`. */
 export interface Compare {
   /** The key to test, or the start of the range. */
-  readonly key: Buffer;
+  readonly key: Bytes;
   /** If this selects a range, the condition must hold for every key in it. */
   readonly span: KeySpan;
   /** The comparison operator. */
