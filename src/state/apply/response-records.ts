@@ -96,10 +96,16 @@ export class ResponseRecords {
           if (this.#budget.spend(1)) yield;
           refs.push(ref);
         } else {
-          const kv = ref.read();
-          if (this.#budget.spend(unitsToRead(kv))) yield;
-          if (dropsValues(request)) ref = new LoadedRecord(ref.key, withoutValue(kv));
-          const dropped = selection.add(kv, ref);
+          let dropped: RecordRef | undefined;
+          if (selection.isByCreate && ref.createRevision !== undefined) {
+            if (this.#budget.spend(1)) yield;
+            dropped = selection.addByCreate(ref.createRevision, ref);
+          } else {
+            const kv = ref.read();
+            if (this.#budget.spend(unitsToRead(kv))) yield;
+            if (dropsValues(request)) ref = new LoadedRecord(ref.key, withoutValue(kv));
+            dropped = selection.add(kv, ref);
+          }
           if (selection.isComplete) break walk;
           if (dropped === ref) continue;
           if (dropped !== undefined) this.#count(dropped, -1);

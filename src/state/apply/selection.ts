@@ -61,11 +61,15 @@ export function hasRevisionFilter(request: RangeRequest): boolean {
 /** Whether a record passes the request's filters. */
 export function isWanted(kv: EncodedKeyValue, request: RangeRequest): boolean {
   if (!hasRevisionFilter(request)) return true;
-  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
+  const { minModRevision, maxModRevision } = request;
   const mod = keyValueModRevision(kv);
   if (maxModRevision !== 0 && mod > maxModRevision) return false;
   if (minModRevision !== 0 && mod < minModRevision) return false;
-  const create = keyValueCreateRevision(kv);
+  return isCreateWanted(keyValueCreateRevision(kv), request);
+}
+
+function isCreateWanted(create: number, request: RangeRequest): boolean {
+  const { minCreateRevision, maxCreateRevision } = request;
   if (maxCreateRevision !== 0 && create > maxCreateRevision) return false;
   return minCreateRevision === 0 || create >= minCreateRevision;
 }
@@ -115,10 +119,24 @@ export class Selection<T> {
    */
   add(kv: EncodedKeyValue, item: T): T | undefined {
     if (!isWanted(kv, this.#request)) return item;
+    return this.#rank(this.#heap === undefined ? 0 : fieldOf(kv, this.#request.sortTarget), item);
+  }
+
+  /** Whether the create revision alone decides, as in the requests of locks and elections. */
+  get isByCreate(): boolean {
+    const { sortTarget, minModRevision, maxModRevision } = this.#request;
+    return sortTarget === SortTarget.CREATE && minModRevision === 0 && maxModRevision === 0;
+  }
+
+  /** Like `add`, without the record. Requires `isByCreate`. */
+  addByCreate(createRevision: number, item: T): T | undefined {
+    return isCreateWanted(createRevision, this.#request) ? this.#rank(createRevision, item) : item;
+  }
+
+  #rank(field: number | Buffer, item: T): T | undefined {
     this.#matching += 1;
     this.more = hasMore(this.#request, this.#matching);
     if (this.#heap === undefined) return this.more ? item : void this.#items.push(item);
-    const field = fieldOf(kv, this.#request.sortTarget);
     this.#heap.push({ item, field, number: this.#matching, position: -1 });
     return this.more ? this.#heap.pop()?.item : undefined;
   }

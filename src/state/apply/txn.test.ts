@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { AuthStore } from "#auth";
 import { SlicedTask } from "#base";
 import { EtcdError } from "#errors";
-import { AlarmAction, AlarmType, CompareResult, CompareTarget } from "#wire";
+import { AlarmAction, AlarmType, CompareResult, CompareTarget, SortOrder, SortTarget } from "#wire";
 import {
   compareOf,
   deleteOp,
@@ -367,4 +367,24 @@ test("txn: puts and deletes move keys between leases (PU-02, DL-03)", async () =
   fixture.txn({ success: [putOp("a", "1", { lease: 8n }), deleteOp("b")] });
   assert.deepEqual(fixture.store.leasedKeys(7n), []);
   assert.deepEqual(fixture.store.leasedKeys(8n), ["a"]);
+});
+
+test("txn: a lock's queries among 2 000 waiters → only the returned records are read", async (t) => {
+  const fixture = await openFixture();
+  const keyOf = (turn: number): string => `lock/${(turn * 7_919) % 2_003}`;
+  for (let turn = 0; turn < 2_000; turn += 1) fixture.put(keyOf(turn), String(turn));
+  fixture.put(keyOf(0), "rewritten");
+  const one = { rangeEnd: "lock0", limit: 1, sortTarget: SortTarget.CREATE };
+  const get = t.mock.method(fixture.backend, "get");
+  const { responses } = fixture.txn({
+    success: [
+      rangeOp("lock/", { ...one, sortOrder: SortOrder.ASCEND }),
+      rangeOp("lock/", { ...one, sortOrder: SortOrder.DESCEND, maxCreateRevision: 1_002 }),
+    ],
+  });
+  assert.deepEqual(
+    responses.flatMap((response) => (response.kind === "range" ? pairs(response.range.kvs) : [])),
+    [`${keyOf(0)}=rewritten`, `${keyOf(1_000)}=1000`],
+  );
+  assert.ok(get.mock.callCount() < 100, `${get.mock.callCount()} reads`);
 });

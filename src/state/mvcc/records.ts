@@ -54,12 +54,14 @@ export function rowKeyOf(main: number, sub: number): Buffer {
  */
 export class StoredRecord implements RecordRef {
   readonly key: Key;
+  readonly createRevision: number | undefined;
   readonly #backend: Backend;
   readonly #main: number;
   readonly #sub: number;
 
-  constructor(backend: Backend, key: Key, main: number, sub: number) {
+  constructor(backend: Backend, key: Key, main: number, sub: number, createRevision?: number) {
     this.key = key;
+    this.createRevision = createRevision;
     this.#backend = backend;
     this.#main = main;
     this.#sub = sub;

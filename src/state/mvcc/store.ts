@@ -170,10 +170,10 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   /** A reference to the record that the index has just located. */
   #ref(query: RangeQuery, key: Key, slot: number): RecordRef {
     const { index, backend } = this;
-    if (query.keysOnly && index.isNewest(slot)) {
-      return new LoadedRecord(key, this.record(query, slot));
-    }
-    const stored = new StoredRecord(backend, key, index.main, index.sub);
+    const isNewest = index.isNewest(slot);
+    if (query.keysOnly && isNewest) return new LoadedRecord(key, this.record(query, slot));
+    const create = isNewest ? index.create : undefined;
+    const stored = new StoredRecord(backend, key, index.main, index.sub, create);
     return query.keysOnly ? new OldKeyOnlyRecord(stored) : stored;
   }
 

@@ -42,6 +42,8 @@ export type RangeOutcome =
 /** A record that was found in the index and is not read yet. Valid until it is compacted. */
 export interface RecordRef {
   readonly key: Key;
+  /** The record's create revision, if the index has it. */
+  readonly createRevision?: number | undefined;
   /** The key of the row that `read` needs, if any, as a new buffer. */
   rowKey(): Buffer | undefined;
   /** Size of what `read` returns. */
