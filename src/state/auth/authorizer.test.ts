@@ -86,3 +86,11 @@ test("auth changes: a plain password from etcd 3.4 → the same valid hash on ev
   assert.equal(await hasher.verify(Buffer.from("pW"), first as Buffer), false);
   assert.equal(await hasher.verify(Buffer.from(""), Buffer.from("not a hash")), false);
 });
+
+test("auth changes: a role is deleted → only the users who had it are written", () => {
+  const { store } = setUp();
+  const { writes } = store;
+  assert.equal(applyAuthRequest(store, { type: "roleDelete", role: "app" }), undefined);
+  assert.deepEqual([store.user("ann")?.roles, store.user("root")?.roles], [[], ["root"]]);
+  assert.equal(store.writes - writes, 2);
+});
