@@ -20,7 +20,7 @@ import { holdOpen } from "./open-calls.ts";
 
 /**
  * The unanswered renewals that every stream may have. Beyond them, reading from the stream pauses
- * unless the member has room for more. A renewal's timeout starts when it is read.
+ * unless the member has capacity for more. A renewal's timeout starts when it is read.
  */
 const PENDING_MIN = 32;
 
@@ -54,7 +54,7 @@ class KeepAliveCall implements MovableStream {
       const sinceMs = context.clock.monotonicMs();
       const renewal = { id, sinceMs, isAskedHere: false, forwarded: undefined };
       this.#pending.add(renewal);
-      if (!this.#hasRoom()) call.pauseMessages();
+      if (!this.#hasCapacity()) call.pauseMessages();
       this.#ask(renewal);
     };
     call.onDrain = () => {
@@ -155,15 +155,15 @@ class KeepAliveCall implements MovableStream {
     this.#goOn();
   }
 
-  #hasRoom(): boolean {
+  #hasCapacity(): boolean {
     if (this.#pending.size < PENDING_MIN) return true;
     // The member counts only the renewals that it sends to the leader itself.
     const { member } = this.#context;
-    return member.leases.hasRoomForRenewals && !member.isQuarantined && !this.isForwarded;
+    return member.leases.hasCapacityForRenewals && !member.isQuarantined && !this.isForwarded;
   }
 
   #goOn(): void {
-    if (!this.#isFull && this.#hasRoom()) this.#call.resumeMessages();
+    if (!this.#isFull && this.#hasCapacity()) this.#call.resumeMessages();
     if (this.#isHalfClosed && this.#pending.size === 0) this.#call.end();
   }
 }

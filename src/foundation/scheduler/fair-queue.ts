@@ -151,7 +151,7 @@ class Group<F extends Flow> extends Flow {
     if (heap.size === 0) this.#byWeight = undefined;
   }
 
-  /** Notes that a child was emptied. Forgetting takes a scan, so it waits until half of them are. */
+  /** Notes that a child was emptied. Forgetting takes a scan, so it waits until half are. */
   emptied(): void {
     this.#emptied += 1;
     if (this.#emptied * 2 >= this.children.size) this.forgetEmpty();

@@ -33,7 +33,7 @@ export interface MemberLeases {
   /** Yields the renewed TTL in seconds, or 0 for an unknown or expired lease (LE-04). */
   keepAlive(leaseId: bigint, waiter: Waiter<number>): void;
   /** Whether further renewals would be batched with the unanswered ones, and not wait for them. */
-  readonly hasRoomForRenewals: boolean;
+  readonly hasCapacityForRenewals: boolean;
   /** A lease's granted and remaining TTL, as answered by the leader (LE-05). */
   times(
     leaseId: bigint,
@@ -99,7 +99,7 @@ export class LeaseService implements MemberLeases {
     return Math.max(ttlSeconds, leastSeconds);
   }
 
-  get hasRoomForRenewals(): boolean {
+  get hasCapacityForRenewals(): boolean {
     // An etcd leader takes one renewal for each HTTP request, so a long queue would time out.
     return this.#openRenewals < RENEWALS_OPEN_MAX && !this.#options.negotiation.hasEtcd;
   }
