@@ -1,3 +1,5 @@
+import type { DiskSpaceFound } from "./disk-space.ts";
+
 /**
  * The file system interface of the storage modules. Errors are rejections that carry Node's `code`
  * (ENOENT, ENOSPC, EIO ...). Paths are absolute or relative to the working directory.
@@ -68,9 +70,4 @@ export interface Disk {
   birthOf?(path: string): Promise<string | undefined>;
   /** Total bytes that this process has read from disk rather than from the page cache. */
   fetchedBytes?(): number;
-}
-
-export interface DiskSpaceFound {
-  readonly freeBytes: number;
-  readonly totalBytes: number;
 }

@@ -6,7 +6,7 @@ import { constants, copyFileSync, mkdirSync, readdirSync, statfsSync, statSync }
 import { chmod } from "node:fs/promises";
 import { newestSequence, storeFileOf } from "#backend";
 import { failureOf, hostDisk } from "#host";
-import type { OpenFile } from "#io";
+import { diskSpaceOf, type OpenFile } from "#io";
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
 const MODE = 0o600;
@@ -23,8 +23,7 @@ export class NoSpace extends Error {
 
 /** Throws NoSpace unless `needBytes` are free at `place`, which must exist. */
 export function checkSpace(place: string, needBytes: number): void {
-  const { bavail, bsize } = statfsSync(place);
-  const freeBytes = bavail * bsize;
+  const { freeBytes } = diskSpaceOf(statfsSync(place));
   if (freeBytes < needBytes) throw new NoSpace(place, needBytes, freeBytes);
 }
 

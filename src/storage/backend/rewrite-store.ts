@@ -10,6 +10,7 @@ import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { BackgroundSync } from "#base";
 import { noteProgress } from "#thread";
+import { diskSpaceOf } from "#io";
 import { hasCommitRecord, verifyEnvironment, writeCommitRecord } from "./commit-record.ts";
 import { isCompressed, isDictionaryKey } from "./compressed-record.ts";
 import type { Compressor } from "./compressor.ts";
@@ -163,7 +164,7 @@ async function writeTable(table: Table, rows: StoredRows, copy: Copy): Promise<v
 
 /** Throws if the disk lacks space for the rows, whose overflow pages can take twice their size. */
 function requireSpace(path: string, rowBytes: number): void {
-  const { bavail, bsize } = statfsSync(dirname(path));
-  if (bavail * bsize >= 2 * rowBytes + FREE_BYTES_MIN) return;
+  const { freeBytes } = diskSpaceOf(statfsSync(dirname(path)));
+  if (freeBytes >= 2 * rowBytes + FREE_BYTES_MIN) return;
   throw new BackendFailed("the disk has no space for the copy", "ENOSPC");
 }

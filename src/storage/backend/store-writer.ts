@@ -8,6 +8,7 @@ import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { assert, BackgroundSync, closing, errorText } from "#base";
 import { SupervisedThread } from "#thread";
+import { diskSpaceOf } from "#io";
 import { commitRecordOperation } from "./commit-record.ts";
 import {
   backendError,
@@ -323,7 +324,7 @@ async function failureOf(what: string, error: unknown, path: string): Promise<Ba
 /** Whether the disk is full. Returns false if statfs fails, which indicates a different problem. */
 function isFull(directory: string): Promise<boolean> {
   return statfs(directory).then(
-    ({ bavail, bsize }) => bavail * bsize < FULL_BYTES,
+    (found) => diskSpaceOf(found).freeBytes < FULL_BYTES,
     () => false,
   );
 }

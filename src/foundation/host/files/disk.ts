@@ -10,7 +10,7 @@
 import * as fs from "node:fs";
 import { dirname } from "node:path";
 import { ignoring } from "#base";
-import type { Disk, OpenFile } from "#io";
+import { type Disk, diskSpaceOf, type OpenFile } from "#io";
 import { IS_LINUX } from "#native";
 import { listInSlices } from "./list-in-slices.ts";
 
@@ -269,8 +269,7 @@ export const hostDisk: Disk = {
     }
   },
   async space(path) {
-    const { bavail, blocks, bsize } = await fs.promises.statfs(path);
-    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+    return diskSpaceOf(await fs.promises.statfs(path));
   },
   async identify(path) {
     const isGone = ignoring("ENOENT", "ENOTDIR", "ESTALE");

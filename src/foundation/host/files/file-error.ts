@@ -20,8 +20,8 @@ const EXPLANATIONS: Readonly<Record<string, Explain>> = {
     `the file system mounted at ${mountPointOf(existing)} is read-only; mount it read-write ` +
     "(under systemd, add the path to ReadWritePaths), or use another directory",
   ENOSPC: (existing) => {
-    const { bavail, bsize, files, ffree } = statfsSync(existing);
-    const left = files > 0 && ffree === 0 ? "no inodes" : humanBytes(bavail * bsize);
+    const { bavail, frsize, files, ffree } = statfsSync(existing);
+    const left = files > 0 && ffree === 0 ? "no inodes" : humanBytes(bavail * frsize);
     return (
       `no space left on the file system mounted at ${mountPointOf(existing)} (${left} free now); ` +
       "free up space or enlarge the volume, then try again"

@@ -43,9 +43,9 @@ export class IdleOutput {
 async function isFull(path: string): Promise<boolean> {
   const found = await reachFileSystem(path);
   if (found === undefined) return false;
-  const { blocks, bsize, bavail, bfree, files, ffree } = found;
+  const { blocks, frsize, bavail, bfree, files, ffree } = found;
   // Count ext4's reserved blocks as free for root. Ignore totals of zero: a mounted bucket may
   // report no size, and Btrfs reports no inodes.
-  const free = (process.getuid?.() === 0 ? bfree : bavail) * bsize;
+  const free = (process.getuid?.() === 0 ? bfree : bavail) * frsize;
   return (blocks > 0 && free < FREE_BYTES_MIN) || (files > 0 && ffree === 0);
 }

@@ -45,7 +45,7 @@ export function repairMetrics(core: {
 }
 
 function diskMetrics(space: Repair["files"]["storeDiskSpace"]): MetricSource[] {
-  if (space === undefined) return [];
+  if (space === undefined || space.totalBytes === Infinity) return [];
   const { freeBytes, totalBytes } = space;
   return [
     gauge("holdfast_disk_free_bytes", "Free space on the store's disk.", () => freeBytes),
