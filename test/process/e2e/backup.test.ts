@@ -358,7 +358,8 @@ describe("backups", () => {
     const refused = await begin("holdfast", { flags, isReadyAwaited: false });
     assert.equal((await refused.exited).code, 1);
     assert.match(refused.log, /--initial-restore-from needs a cluster of this member alone/);
-    const fresh = ["--initial-restore-from", join(root, "nothing there")];
+    const nothing = join(root, "nothing there");
+    const fresh = ["--initial-restore-from", nothing, "--backup-location", nothing];
     const empty = await begin("holdfast", { flags: fresh });
     await empty.says(/no backups found/);
   });

@@ -72,6 +72,10 @@ test("--initial-cluster-token: a different token starts a new cluster, although 
   await m2.stop();
   m2.wipe();
   m2.launch([OTHER_TOKEN]);
+  await advice(m1, "bootstrap-pending");
+  await m3.stop();
+  await m3.bootWithoutVolume([OTHER_TOKEN]);
+  m3.launch();
   await m1.server.ready(WAIT_MS);
   await advice(m1, "incarnation-conflict");
   assert.equal((await page(m1, "/readyz")).status, 200, "a rolling replacement can go on");
@@ -116,12 +120,13 @@ for (const token of [TOKEN, "restored"]) {
     await untilAllHave(three, ["old"]);
   });
 
-  test(`snapshot restore with ${ids}: the restored member starts last → the empty cluster joins it`, {
+  test(`snapshot restore with ${ids}: the restored member starts last → the empty members wait for it, and join it`, {
     skip: token === TOKEN ? false : skip,
   }, async (t) => {
     const three = await cluster(t);
     const [m1, m2, m3] = await restoreFirst(t, three, token);
-    await Promise.all([m2.start(), m3.start()]);
+    for (const member of [m2, m3]) member.launch();
+    for (const member of [m2, m3]) await advice(member, "bootstrap-pending");
     m1.launch();
     await untilAllHave(three, ["old"]);
   });
@@ -138,8 +143,8 @@ for (const token of [TOKEN, "restored"]) {
     skip,
   }, async (t) => {
     const three = await cluster(t);
-    const [m1, m2, m3] = await restoreFirst(t, three, token);
-    await Promise.all([m2.start(), m3.start()]);
+    const [m1, m2] = await restoreFirst(t, three, token);
+    await three.bootstrapAgain(m1);
     for (const key of ["new1", "new2"]) await put(m2, key);
     m1.launch();
     for (const member of three.members) {

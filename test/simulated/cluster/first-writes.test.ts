@@ -7,7 +7,13 @@ import { SimulatedCluster } from "./harness.ts";
 test("new cluster: a write arrives at once while an initial member is down → applied only after the cluster has its incarnation ID", async () => {
   const cluster = new SimulatedCluster({ seed: 5, size: 3 });
   const nodes = cluster.nodes.slice(0, 2);
-  await cluster.settled(Promise.all(nodes.map((node) => node.start())));
+  await cluster.settled(Promise.all(cluster.nodes.map((node) => node.start())));
+  await cluster.until(
+    () => nodes.every(({ running }) => running.core.repair.detector.mayCampaign),
+    "the handshakes",
+  );
+  assert.equal(cluster.leader(), undefined);
+  cluster.nodes[2].crash();
   await cluster.untilLeader();
   const incarnations = nodes.map(async (node) => {
     await cluster.putOn(node, node.host, "v");

@@ -194,6 +194,16 @@ export class ClusterMember implements TestMember {
     this.server.signal("SIGCONT");
   }
 
+  /** Runs the stopped member on an empty directory until it serves, and puts its own back. */
+  async bootWithoutVolume(more: readonly string[] = []): Promise<void> {
+    const volume = `${this.dataDirectory}.unmounted`;
+    renameSync(this.dataDirectory, volume);
+    await this.launch(more).ready();
+    await this.stop();
+    this.wipe();
+    renameSync(volume, this.dataDirectory);
+  }
+
   /** Deletes the data directory, as if the disk were lost. The process must have exited. */
   wipe(): void {
     if (this.isRunning) throw new Error(`${this.name} is running`);
@@ -444,13 +454,9 @@ export class ProcessCluster implements TestCluster<ClusterMember> {
    */
   async bootstrapAgain(survivor: ClusterMember): Promise<void> {
     await Promise.all(this.members.map((member) => member.stop()));
-    const volume = `${survivor.dataDirectory}.unmounted`;
-    renameSync(survivor.dataDirectory, volume);
-    for (const member of this.members) member.wipe();
-    await Promise.all(this.members.map((member) => member.start()));
-    await survivor.stop();
-    survivor.wipe();
-    renameSync(volume, survivor.dataDirectory);
+    const others = this.members.filter((member) => member !== survivor);
+    for (const member of others) member.wipe();
+    await Promise.all([survivor.bootWithoutVolume(), ...others.map((member) => member.start())]);
   }
 
   /** Kills what runs and removes every directory. */

@@ -416,18 +416,19 @@ test("bootstrap: a host creates the cluster only with enough hosts' votes and no
   });
 });
 
-test("bootstrap: waits while the listed hosts that do not respond could have a cluster", () => {
+test("bootstrap: waits while any listed host does not respond", () => {
   const decide = (silent: string[], seenBy: string, bootstrapExpect = 3) => {
     const [self, ...others] = ["a", "b", "c", "d"].map((name) =>
       host(name, { bootstrapExpect, pledge: "ticket-a", silent: name === seenBy ? silent : [] }),
     );
     return decideHost(self as HostReport, others, undefined);
   };
-  assert.equal(decide(["x", "y"], "a").kind, "bootstrap");
+  assert.equal(decide([], "a").kind, "bootstrap");
+  assert.equal(decide(["x"], "a").kind, "wait");
   // Four of seven hosts are a majority, and still must not bootstrap.
   assert.match(JSON.stringify(decide(["x", "y", "z"], "a")), /3 hosts of --join.*x, y, z/);
   assert.equal(decide(["x", "y", "z"], "d").kind, "wait", "only d's DNS has answered");
-  assert.equal(decide(["x", "y", "z"], "a", 1).kind, "bootstrap");
+  assert.equal(decide(["x", "y", "z"], "a", 1).kind, "wait");
 });
 
 test("decideHost: a host switches to another cluster only if disaster recovery created it to replace the host's cluster", () => {
