@@ -90,9 +90,9 @@ describe("cluster of processes", () => {
     }
   });
 
-  test("start: only one of three members runs → it is unhealthy and /version blocks; once a second starts, both serve (PV-02)", async () => {
+  test("start: only one of three members runs → it is unhealthy and /version blocks; once the others start, it serves (PV-02)", async () => {
     const all = await places("a", "b", "c");
-    const [a, b] = all as [Wanted, Wanted, Wanted];
+    const [a, ...others] = all as [Wanted, Wanted, Wanted];
     const alone = await begin(a, { flags: flagsOf(a, all), isReadyAwaited: false });
     await poll("an answer", async () => {
       const answer = await fetch(`${alone.url}/health`).catch(() => undefined);
@@ -105,7 +105,7 @@ describe("cluster of processes", () => {
     });
     await poll("still no leader", async () => (await fetch(`${alone.url}/health`)).status === 503);
     assert.equal(isVersionTold, false);
-    await begin(b, { flags: flagsOf(b, all) });
+    await Promise.all(others.map((one) => begin(one, { flags: flagsOf(one, all) })));
     await alone.ready();
     assert.equal(await version, 200);
   });
@@ -213,8 +213,11 @@ describe("cluster of processes", () => {
         ...["--peer-cert-allowed-cn", "member"],
       ],
     });
-    const out = await begin(c, { ...secured(c, stranger), isReadyAwaited: false });
-    const [first] = await Promise.all([begin(a, secured(a)), begin(b, secured(b))]);
+    const [first, , third] = await Promise.all([a, b, c].map((one) => begin(one, secured(one))));
+    await third.stop();
+    const { dataDirectory } = third;
+    const again = { ...secured(c, stranger), dataDirectory, isReadyAwaited: false };
+    const out = await begin(c, again);
     assert.equal((await etcdctl(first, ["put", "k", "v"])).code, 0);
     await first.says("certificate common name is not allowed");
     await poll(

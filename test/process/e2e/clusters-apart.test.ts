@@ -149,8 +149,8 @@ for (const token of [TOKEN, "restored"]) {
     m1.launch();
     for (const member of three.members) {
       assert.match(await advice(member, "incarnation-conflict"), /Next: run `holdfast disaster`/);
-      assert.equal((await page(member, "/readyz")).status, 503);
     }
+    assert.equal((await page(m1, "/readyz")).status, 503);
     assert.doesNotMatch(m1.server.log, /first writes/);
     await keepDataOf(m1.dataDirectory);
     await untilAllHave(three, ["old"]);

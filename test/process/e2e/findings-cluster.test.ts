@@ -1,4 +1,5 @@
 /** Findings about how members are set up: each is raised by its cause, and cleared as it says. */
+import { rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { prove, proveEach } from "../../support/fixtures/proof.ts";
@@ -99,6 +100,8 @@ test("findings: addresses, settings and priorities of three members", async (t) 
     "m3 peer-url-differs": {
       async cause() {
         await m3.stop();
+        // The operator says that this is no copy, but does not update the member list.
+        rmSync(`${m3.dataDirectory}/member/address.json`);
         m3.launch([
           `--listen-peer-urls=${elsewhere}`,
           `--initial-advertise-peer-urls=${elsewhere}`,
