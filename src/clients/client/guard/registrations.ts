@@ -53,15 +53,15 @@ export interface RegistryOptions extends CallOptions {
  */
 export async function readRegistry(
   client: Pick<GuardClient, "kv">,
-  options: RegistryOptions = {},
+  { registryPrefix = REGISTRY_PREFIX_DEFAULT, ...call }: RegistryOptions = {},
   announce?: Switchover,
 ): Promise<GuardRegistry> {
-  const keys = registryKeys(options.registryPrefix ?? REGISTRY_PREFIX_DEFAULT);
+  const keys = registryKeys(registryPrefix);
   const writes: Op[] = announce ? [op.put(keys.barrier, JSON.stringify(announce))] : [];
   const reads = [op.get(keys.guards, { prefix: true }), op.get(keys.barrier), op.get(keys.settled)];
   const response = await client.kv.commit(
     { compare: [], success: [...writes, ...reads], failure: [] },
-    { ...options, isRepeatable: true, withIncarnation: true },
+    { ...call, isRepeatable: true, withIncarnation: true },
   );
   const { header, incarnation } = response;
   const [guards = [], [barrier] = [], [settled] = []] = rangesOf(response).slice(writes.length);
