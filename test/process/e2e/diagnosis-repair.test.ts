@@ -20,6 +20,7 @@ import { LoopbackNetwork } from "../../support/harness/network.ts";
 import { Operator } from "../../support/harness/operator.ts";
 import { poll, temporaryDirectory } from "../../support/harness/process.ts";
 import { flipEach, storeFileOf } from "../../support/harness/store-file.ts";
+import { asVolumeSnapshot } from "../../support/harness/sparse-files.ts";
 
 type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
 
@@ -180,6 +181,7 @@ test("diagnosis: two rolled-back members wrote without the third → they serve,
   for (const member of three.members) await member.stop();
   for (const { dataDirectory } of [m2, m3]) {
     cpSync(dataDirectory, `${dataDirectory}.copy`, { recursive: true });
+    asVolumeSnapshot(`${dataDirectory}.copy`);
   }
   await Promise.all(three.members.map((member) => member.start()));
   for (let count = 0; count < 20; count += 1) await put(m1, "later");

@@ -1,6 +1,6 @@
 /** Lost disks and misplaced recovery flags, with real processes and the commands they suggest. */
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
+import { readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { prove } from "../../support/fixtures/proof.ts";
@@ -39,7 +39,25 @@ async function cluster(t: TestContext, members = 3): Promise<ProcessCluster> {
 async function split(t: TestContext, flags: readonly string[] = []): Promise<ProcessCluster> {
   const three = await cluster(t);
   const [m1, m2, m3] = three.members as Three;
-  await three.bootstrapAgain(m1);
+  for (const member of three.members) await member.stop();
+  const volume = `${m1.dataDirectory}.unmounted`;
+  renameSync(m1.dataDirectory, volume);
+  for (const member of [m2, m3]) member.wipe();
+  // The empty m1 responds to one member at a time, so that it is gone before the first election.
+  const meetsM1 = (member: ClusterMember) =>
+    poll("the handshake with m1", async () => {
+      return !(await advice(member, "bootstrap-pending")).includes(m1.peerUrl);
+    });
+  for (const member of [m1, m2]) member.launch();
+  await meetsM1(m2);
+  m2.pause();
+  m3.launch();
+  await meetsM1(m3);
+  await m1.kill();
+  m2.resume();
+  m1.wipe();
+  renameSync(volume, m1.dataDirectory);
+  await Promise.all([m2.ready(), m3.ready()]);
   for (const key of ["new1", "new2"]) await put(m2, key);
   for (const member of [m2, m3]) await untilIncarnation(member);
   for (const member of [m2, m3]) await member.stop();

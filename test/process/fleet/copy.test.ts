@@ -4,6 +4,7 @@ import { cpSync } from "node:fs";
 import { test, type TestContext } from "node:test";
 import { holdfastCommand, run } from "../../support/harness/process.ts";
 import { Fleet } from "./harness.ts";
+import { asVolumeSnapshot } from "../../support/harness/sparse-files.ts";
 
 const FLAGS = ["--size=3", "--bootstrap-expect=3", "--dead-after=10s"];
 
@@ -13,6 +14,7 @@ async function copyOf(t: TestContext, original: Fleet): Promise<Fleet> {
   for (const { name, directory } of original.members) {
     const filter = (path: string): boolean => !path.endsWith(".sock");
     cpSync(directory, copy.host(name).directory, { recursive: true, filter });
+    asVolumeSnapshot(copy.host(name).directory);
   }
   return copy;
 }

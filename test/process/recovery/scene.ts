@@ -9,6 +9,7 @@ import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { Operator } from "../../support/harness/operator.ts";
 import { holdfastCommand, poll } from "../../support/harness/process.ts";
 import { Fleet, type Host } from "../fleet/harness.ts";
+import { asVolumeSnapshot } from "../../support/harness/sparse-files.ts";
 
 const MODES = ["agents", "no agents"] as const;
 type Mode = (typeof MODES)[number];
@@ -76,6 +77,7 @@ export class Scene {
     await this.kill(...hosts);
     const paths = hosts.flatMap(volumesOf);
     for (const path of paths) execFileSync("cp", ["-a", "--sparse=always", path, `${path}.image`]);
+    for (const { directory } of hosts) asVolumeSnapshot(`${directory}.image`);
     this.start(...hosts);
     await Promise.all(hosts.map((host) => this.keysOn(host)));
     return () => {

@@ -2,7 +2,8 @@
  * A WAL segment is preallocated, so nearly all of its 64 MB are zeros. Writing them out delays the
  * next sync of every test on the machine.
  */
-import { cpSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { pathsOf } from "#datadir";
 
 const ZEROS = Buffer.alloc(64 * 1024);
 /** Segments, and the spare one that the WAL prepares. */
@@ -27,4 +28,9 @@ export function copyData(from: string, to: string): void {
     return false;
   };
   cpSync(from, to, { recursive: true, filter });
+}
+
+/** Makes a copied data directory look like a volume snapshot, which has no new creation time. */
+export function asVolumeSnapshot(dataDirectory: string): void {
+  rmSync(pathsOf(dataDirectory).birth, { force: true });
 }
