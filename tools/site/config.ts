@@ -71,7 +71,8 @@ export const config: UserConfig<DefaultTheme.Config> = {
     config: extendMarkdown,
   },
   // The search index is one large file, which is loaded on the first search.
-  vite: { build: { chunkSizeWarningLimit: 4096, reportCompressedSize: false } },
+  // esbuild cannot write the oldest of Vite's default targets.
+  vite: { build: { target: "es2022", chunkSizeWarningLimit: 4096, reportCompressedSize: false } },
   themeConfig: {
     logo: "/icon.svg",
     nav: [
