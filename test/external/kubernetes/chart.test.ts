@@ -366,6 +366,7 @@ test("chart: its alerts fire for its own job only, and follow its values", {
   const input = {
     up: "0x20",
     holdfast_backup_last_snapshot_timestamp_seconds: "0x20",
+    holdfast_backup_period_seconds: "60x20",
     etcd_server_is_leader: "1x20",
     holdfast_fleet_size: "7x20",
     holdfast_fleet_failure_tolerance: "0x20",

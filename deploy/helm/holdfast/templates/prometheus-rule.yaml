@@ -17,11 +17,10 @@
 
 {{- /* Each release alerts only on its own job, which the operator names after the PodMonitor. */ -}}
 {{- $job := printf `label_replace(vector(1), "job", "%s/%s", "", "")` .Release.Namespace $name -}}
-{{- $period := printf "3 * %d" (int64 .Values.backup.periodSeconds | default 900) -}}
 {{- $rules := list -}}
 {{- range $all -}}
 {{- if not (has .alert $disabled) -}}
-{{- $expr := printf "(%s) and on (job) %s" (replace "3 * 900" $period .expr) $job -}}
+{{- $expr := printf "(%s) and on (job) %s" .expr $job -}}
 {{- $rules = append $rules (set . "expr" $expr) -}}
 {{- end -}}
 {{- end -}}
