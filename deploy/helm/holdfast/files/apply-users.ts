@@ -28,6 +28,7 @@ type Variables = Readonly<Record<string, string>>;
 
 interface Output {
   readonly enabled?: boolean;
+  readonly authRevision?: number;
   readonly users?: string[];
   readonly roles?: string[];
   readonly perm?: {
@@ -52,8 +53,10 @@ function read(name: string): string {
 
 /** Acts as root without a password, so that root's password can change, or be unknown after a restore. */
 function rootToken(): string {
+  // Such a token ends at any change to users or roles, so each call needs a new one.
+  const { authRevision: revision } = JSON.parse(outputOf(tryCtl(["auth", "status"], {}))) as Output;
   const exp = Math.floor(Date.now() / 1000) + TOKEN_TTL_SECONDS;
-  const content = [{ alg: "EdDSA" }, { username: "root", revision: 1, exp }]
+  const content = [{ alg: "EdDSA" }, { username: "root", revision, exp }]
     .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
     .join(".");
   return `${content}.${sign(null, Buffer.from(content), read("token.key")).toString("base64url")}`;
@@ -68,10 +71,13 @@ function tryCtl(args: string[], credentials: Variables, input = "") {
   return { isOk: result.status === 0, stdout: String(result.stdout), problem };
 }
 
-function ctl(args: string[], input = ""): string {
-  const { isOk, stdout, problem } = tryCtl(args, { ETCDCTL_AUTH_JWT_TOKEN: rootToken() }, input);
+function outputOf({ isOk, stdout, problem }: ReturnType<typeof tryCtl>): string {
   if (!isOk) throw new Error(problem);
   return stdout;
+}
+
+function ctl(args: string[], input = ""): string {
+  return outputOf(tryCtl(args, { ETCDCTL_AUTH_JWT_TOKEN: rootToken() }, input));
 }
 
 function query(...args: string[]): Output {
