@@ -170,6 +170,16 @@ describe("subchart", { skip }, () => {
     }
   });
 
+  test("subchart: no TLS → a plain peer port, unless extraArgs says otherwise", async () => {
+    const isPlain = async (...extraArgs: string[]) =>
+      JSON.stringify([...(await render(OURS, { tls: { enabled: false }, extraArgs }))]).includes(
+        "=http://0.0.0.0:2380",
+      );
+    assert.equal(await isPlain(), true);
+    assert.equal(await isPlain("--peer-auto-tls"), false);
+    assert.equal(await isPlain("--listen-peer-urls=http://[::]:2380"), false);
+  });
+
   test("subchart: the values of the previous release → the same objects as then", {
     skip: skipWithoutRelease(PREVIOUS),
   }, async () => {
@@ -178,7 +188,8 @@ describe("subchart", { skip }, () => {
     const defaults = parse(readFileSync(join(released, "values.yaml"), "utf8")) as object;
     const comparable = async (chart: string, values: object): Promise<string> => {
       const all = await render(chart, { ...values, image: { tag: "same" } });
-      return JSON.stringify([...all]);
+      // Without TLS, a new host must be told that a plain peer port is meant.
+      return JSON.stringify([...all]).replace('"--listen-peer-urls=http://0.0.0.0:2380",', "");
     };
     for (const values of [
       {},

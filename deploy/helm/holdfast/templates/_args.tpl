@@ -11,7 +11,8 @@
 - --host-id=$(POD_NAME)
 - --advertise-address=$(POD_NAME).$(PEERS)
 - --join=srv+_peer._tcp.$(PEERS)
-{{- if not .Values.tls.enabled }}
+{{- $peerFlags := "--(listen-peer-urls|peer-auto-tls|peer-cert-file|cluster-secret-file)" }}
+{{- if not (or .Values.tls.enabled (regexMatch $peerFlags (join " " .Values.extraArgs))) }}
 - --listen-peer-urls=http://0.0.0.0:2380
 {{- end }}
 # Every replica votes, up to seven. A standby is never ready, and would block rolling updates.
