@@ -14,10 +14,11 @@ import { test } from "node:test";
 import { closeGradually } from "./close-gradually.ts";
 
 const MiB = 1024 * 1024;
+const O_PATH = 0o10000000;
 
 // Regression: defragmenting 1 GB ended with a one-second stall, because the main thread closed the
 // old file and so freed all its blocks at once.
-test("closeGradually: shrinks a removed file before closing it, and leaves a linked file intact", async () => {
+test("closeGradually: shrinks a removed file before closing it, and leaves one intact that is linked or being read", async () => {
   const directory = mkdtempSync(join(tmpdir(), "give-back-"));
   const path = join(directory, "store");
   try {
@@ -25,13 +26,20 @@ test("closeGradually: shrinks a removed file before closing it, and leaves a lin
     await closeGradually(openSync(path, "r+"));
     assert.equal(statSync(path).size, 9 * MiB);
 
-    const descriptor = openSync(path, "r+");
-    const watching = openSync(path, "r");
-    rmSync(path);
-    await closeGradually(descriptor);
-    assert.equal(fstatSync(watching).size, MiB);
-    closeSync(watching);
-    assert.throws(() => fstatSync(descriptor), { code: "EBADF" });
+    // A descriptor with O_PATH cannot read, so it does not count.
+    for (const [flags, sizeLeft] of [
+      [O_PATH, MiB],
+      ["r", 9 * MiB],
+    ]) {
+      writeFileSync(path, Buffer.alloc(9 * MiB, 1));
+      const descriptor = openSync(path, "r+");
+      const watching = openSync(path, flags);
+      rmSync(path);
+      await closeGradually(descriptor);
+      assert.equal(fstatSync(watching).size, sizeLeft);
+      closeSync(watching);
+      assert.throws(() => fstatSync(descriptor), { code: "EBADF" });
+    }
   } finally {
     rmSync(directory, { recursive: true });
   }
