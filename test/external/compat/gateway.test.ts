@@ -22,7 +22,10 @@ const VOLATILE = new Set(["cluster_id", "member_id", "raft_term", "TTL"]);
 async function startBoth(t: TestContext, series: "3.4" | "3.7"): Promise<string[]> {
   const theirs = await start("etcd", { series, flags: ["--unsafe-no-fsync"] });
   t.after(() => theirs.dispose());
-  const ours = await start("holdfast", { flags: ["--compat", series, "--unsafe-no-fsync"] });
+  // etcd allows all origins by default.
+  const ours = await start("holdfast", {
+    flags: ["--compat", series, "--unsafe-no-fsync", "--cors=*"],
+  });
   t.after(() => ours.dispose());
   return [theirs.url, ours.url];
 }

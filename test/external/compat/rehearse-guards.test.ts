@@ -98,7 +98,8 @@ test("rehearse: on one directory of etcd", { skip }, async (t) => {
     ];
     const { blockers, warnings } = await reportOn(dataDirectory, "blocked", flags, { env });
     assert.match(blockers.join(), /gone\.(crt|key)/);
-    assert.match(warnings.join(), /a backup job that copies it/);
+    // A copy of member/snap/db is still a backup.
+    assert.deepEqual(warnings, []);
     const copy = join(parent, "started");
     copyData(dataDirectory, copy);
     const { program, args } = holdfastCommand();
