@@ -46,6 +46,24 @@ export async function findEtcdStore(
 }
 
 /**
+ * Keeps the file at `member/snap/db` under another name, unless it is the store itself. Call it at a
+ * start, before `linkStore`: the file may be a backup that was put there, or all that is left of a
+ * lost store. Returns that name.
+ */
+export async function keepOtherStore(disk: Disk, root: string): Promise<string | undefined> {
+  const { store, etcdStore: path, snapshots } = pathsOf(root);
+  const sequence = newestSequence(await disk.list(store));
+  if (sequence === undefined || (await findEtcdStore(disk, root)) !== "link") return undefined;
+  const identity = await disk.identify?.(path);
+  if (identity === (await disk.identify?.(storeFileOf(store, sequence)))) return undefined;
+  let aside = `${snapshots}/${entryName("otherStore")}`;
+  while (await disk.exists(aside)) aside += "+";
+  await beginRenames(disk, root);
+  await disk.rename(path, aside);
+  return aside;
+}
+
+/**
  * Makes `member/snap/db` a hard link to the store's file. Call it whenever that file is replaced,
  * since a copy of a stale link would be an old backup. If no link can be made, it leaves the guard
  * directory there, and returns the reason.

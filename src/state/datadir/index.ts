@@ -81,7 +81,7 @@ export { type EtcdState, inspectEtcd, minorOf, staleMemberIn } from "./etcd/insp
 export { encodeV2Store, membershipIn } from "./etcd/v2-store.ts";
 export { ancestorsIn, readAncestors, writeAncestors } from "./ancestry.ts";
 export { addsLongName, unappliableIn } from "./etcd/unappliable.ts";
-export { findEtcdStore, isEtcdGuard, linkStore } from "./etcd-guard.ts";
+export { findEtcdStore, isEtcdGuard, keepOtherStore, linkStore } from "./etcd-guard.ts";
 export {
   storedWritesOf,
   inspectStoredWrites,

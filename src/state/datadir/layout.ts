@@ -66,6 +66,7 @@ const ROWS = {
   etcdSnapshot: ["member/snap/*.snap", "datadir", "refuses", "moves", "moves"],
   etcdStore: ["member/snap/db/", "datadir", "refuses", "moves", "moves"],
   strayEtcdStore: ["member/snap/db.left-by-etcd*", "datadir", "refuses", "keeps", "moves"],
+  otherStore: ["member/snap/db.replaced*", "datadir", "refuses", "keeps", "moves"],
   wal: [`member/${wal}/`, "wal", "refuses", "keeps", "moves"],
 
   // Despite its name, the journal also covers moves and recoveries.

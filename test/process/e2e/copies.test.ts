@@ -5,6 +5,7 @@ import {
   existsSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -67,6 +68,20 @@ test("member/snap/db: copied after a start, and after either kind of defragmenta
   await assertRestores(2);
   assert.equal((await utl("defrag", `--data-dir=${root}/d`)).code, 0);
   assert.equal(statSync(join(root, "d/member/snap/db")).nlink, 2);
+});
+
+test("member/snap/db: replaced by an earlier copy of it → a start keeps that file, and links again", async (t) => {
+  const { root, serve } = hostOf(t);
+  const [db, backup] = [join(root, "d/member/snap/db"), join(root, "backup")];
+  const first = await serve("d");
+  await put(first, "a");
+  await first.stop();
+  copyFileSync(db, backup);
+  const saved = readFileSync(backup);
+  renameSync(backup, db);
+  await (await serve("d")).says(/moved aside.*db\.replaced/);
+  assert.ok(readFileSync(`${db}.replaced`).equals(saved));
+  assert.equal(statSync(db).nlink, 2);
 });
 
 test("a single member has lost its store and its WAL → exits, and keeps member/snap/db", async (t) => {

@@ -19,7 +19,7 @@ import { beginBootEpoch } from "./boot-epoch.ts";
 import { createLog } from "./create-log.ts";
 import { forceNewCluster } from "./force-new-cluster.ts";
 import { type Gathered, readLog } from "./gather.ts";
-import { renewStoreLink } from "./store-link.ts";
+import { linkStoreAtStart } from "./store-link.ts";
 
 /** A member that is built and ready to start. It now owns the open store. */
 export interface Assembled {
@@ -91,7 +91,7 @@ async function assemble(
     ? await forceNewCluster({ permit, found, local, confState, wal, logger })
     : found;
   if (recovery.forceNewCluster) await markForced(disk, paths);
-  if (local.backend.applied.index === 0) await renewStoreLink(recovery);
+  if (local.backend.applied.index === 0) await linkStoreAtStart(recovery);
   const { serverVersion, clock, timers, entropy, digests, maintenancePacer } = recovery;
   const { core, start } = assembleMember(
     { id, clusterId, serverVersion, settings, disk, clock, timers, entropy, digests, logger },

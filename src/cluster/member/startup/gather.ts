@@ -46,7 +46,7 @@ import { LogLost, type RaftLogFound, readRaftLog, StoreBehindLog } from "./log-r
 import { openStore } from "./open-store.ts";
 import type { Opening, OpenMemberOptions, Recovery } from "./options.ts";
 import { queryPeersUntil } from "./query-peers.ts";
-import { renewStoreLink } from "./store-link.ts";
+import { linkStoreAtStart, renewStoreLink } from "./store-link.ts";
 
 const NO_RESPONSES: EmptyStartFacts = { related: [], bootstrap: undefined };
 
@@ -172,25 +172,29 @@ async function withStore(opening: Opening): Promise<Recovery> {
   await finishInstall(opening);
   const inbox = await SnapshotInbox.open(opening, paths.snapshots);
   const maintenancePacer = new MaintenancePacer(opening.clock, opening.timers);
-  const openLocal = (backend: Backend) => openLocalStore(opening, maintenancePacer, backend);
-  const parts = { ...opening, inbox, maintenancePacer, openStore: openLocal };
-  return { ...parts, ...(await openStore(parts)) };
+  const opener = (link: typeof renewStoreLink) => (backend: Backend) =>
+    openLocalStore(opening, maintenancePacer, backend, link);
+  const parts = { ...opening, inbox, maintenancePacer };
+  const opened = await openStore({ ...parts, openStore: opener(linkStoreAtStart) });
+  return { ...parts, openStore: opener(renewStoreLink), ...opened };
 }
 
 async function openLocalStore(
   options: Opening,
   maintenancePacer: MaintenancePacer,
   backend: Backend,
+  link: typeof renewStoreLink,
 ): Promise<LocalStore> {
   const { paths } = options;
   await compressImported(backend, options.logger);
   migrateAuthMode(backend);
   const onRewritten = async (): Promise<void> => {
     await recordFormat(options.disk, paths, backend.compression);
-    // If the store is lost, the link may be its last copy. Keep it until the member can start.
-    if (backend.applied.index > 0) await renewStoreLink(options);
+    await renewStoreLink(options);
   };
-  await onRewritten();
+  await recordFormat(options.disk, paths, backend.compression);
+  // If the store is lost, the link may be its last copy. Leave it until the member can start.
+  if (backend.applied.index > 0) await link(options);
   if (backend.compression === "active") options.logger.info("value compression is on");
   else if (backend.compression === "inactive") {
     options.logger.info("value compression is off; old values stay compressed until a defrag");
