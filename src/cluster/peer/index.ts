@@ -4,6 +4,6 @@ export {
   fetchIdentity,
   fetchVersions,
 } from "./fetch.ts";
-export { callerOf, fetchPeerReports } from "./report.ts";
+export { calleeOf, callerOf, fetchPeerReports } from "./report.ts";
 export { openPeers } from "./peers.ts";
 export type { PeerOptions, Peers } from "./types.ts";

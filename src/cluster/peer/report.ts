@@ -105,6 +105,11 @@ export function callerOf(headers: HttpHeaders): PeerCaller | undefined {
   };
 }
 
+/** The member that a request is meant for, or 0 if it names none. */
+export function calleeOf(headers: HttpHeaders): bigint {
+  return parseId(headers[HEADER.raftTo]);
+}
+
 function lineageOf({ [HEADER.lineage]: lineage }: HttpHeaders): Pick<PeerCaller, "lineage"> {
   return lineage === undefined ? {} : { lineage };
 }

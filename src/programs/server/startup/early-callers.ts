@@ -5,7 +5,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { type HttpClient, readAll } from "#io";
-import { callerOf } from "#peer";
+import { calleeOf, callerOf } from "#peer";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 
 /** The maximum number of callers that are recorded. */
@@ -19,22 +19,28 @@ const STARTING = "x-holdfast-starting";
 const PROCESS = randomUUID();
 const ANSWER_BYTES_MAX = 4_096;
 
+/** Lists the callers' peer URLs; with `callee`, only of those that asked for that member. */
+export type EarlyCallers = (callee?: bigint) => readonly string[];
+
 /**
  * Answers peer requests with 503 and records who sent them, until `ports.open` installs another
- * handler. Returns a function that lists the senders' peer URLs.
+ * handler.
  */
-export function recordEarlyCallers(ports: Pick<PeerPorts, "open">): () => readonly string[] {
-  const callers = new Set<string>();
+export function recordEarlyCallers(ports: Pick<PeerPorts, "open">): EarlyCallers {
+  const callees = new Map<string, bigint>();
   ports.open((request, response) => {
     const [url] = callerOf(request.headers)?.peerUrls ?? [];
-    if (url !== undefined && callers.size < CALLERS_MAX) callers.add(url);
+    if (url !== undefined && callees.size < CALLERS_MAX && !callees.get(url)) {
+      callees.set(url, calleeOf(request.headers));
+    }
     response.send(
       503,
       { "content-type": "text/plain", [STARTING]: PROCESS },
       "503 the member is starting\n",
     );
   });
-  return () => [...callers];
+  return (callee) =>
+    [...callees.keys()].filter((url) => callee === undefined || callees.get(url) === callee);
 }
 
 /** Whether `url` leads to a starting member of this process. Rejects if nothing responds. */

@@ -14,7 +14,12 @@ test("checkAddress: a new peer URL → a sole member records its index, and one 
   mkdirSync(`${directory}/member`);
   const http = openHttpClient({});
   t.after(() => http.close());
-  const start = async (url: string, stored: string[], lastIndex: number) => {
+  const start = async (
+    url: string,
+    stored: string[],
+    lastIndex: number,
+    callers: string[] = [],
+  ) => {
     const flags = { "data-dir": directory, "initial-advertise-peer-urls": url };
     const { config } = resolveConfig(new Map(Object.entries(flags)));
     const members = stored.map((one, at) => ({
@@ -22,7 +27,11 @@ test("checkAddress: a new peer URL → a sole member records its index, and one 
     }));
     const starting = { config, logger: fakeLogger(), isAgent: false };
     const known = { clusterId: 9n, id: 1n, members };
-    const record = await checkAddress(starting, known, { http, isForced: false });
+    const record = await checkAddress(starting, known, {
+      http,
+      isForced: false,
+      callers: (id) => (id === 1n ? callers : []),
+    });
     const { service, close } = record({ core: { storage: { lastIndex: () => lastIndex } } });
     await close?.run();
     return service.movedAtIndex;
@@ -32,6 +41,10 @@ test("checkAddress: a new peer URL → a sole member records its index, and one 
   assert.equal(await start(NEW, [OLD], 30), 30);
   assert.equal(await start(NEW, [OLD], 40), 30);
   await assert.rejects(start(OLD, [NEW, OTHER], 50), /may be a copy.*delete \S+address\.json/);
+  await assert.rejects(start(OLD, [NEW, OTHER], 50, ["http://127.0.0.1:4"]), /may be a copy/);
+  // A peer that calls shows that the listed URL still leads here.
+  assert.equal(await start(OLD, [NEW, OTHER], 50, [OTHER]), 30);
+  await assert.rejects(start("http://127.0.0.1:5", [NEW, OTHER], 50), /may be a copy/);
   rmSync(`${directory}/member/address.json`);
   assert.equal(await start(OLD, [NEW, OTHER], 60), undefined);
 });

@@ -12,13 +12,14 @@ import {
   readAddress,
   writeAddress,
 } from "#datadir";
-import { hostDisk } from "#host";
+import { holdingTimers, hostDisk } from "#host";
 import type { HttpClient } from "#io";
 import { fetchCluster } from "#peer";
 import { isAt, checkMove } from "#recovery";
+import { waitForCallers } from "#supervisor";
 import type { Feature } from "../features/feature.ts";
 import type { Running, Starting } from "../features/needs.ts";
-import { leadsHere } from "./early-callers.ts";
+import { type EarlyCallers, leadsHere } from "./early-callers.ts";
 
 /** The timeout for probing a URL. Only the first start at a new address waits for it. */
 const ANSWER_MS_MAX = 2_000;
@@ -28,6 +29,12 @@ type RecordAddress = (member: {
   readonly core: { readonly storage: { lastIndex(): number } };
 }) => Feature<Pick<Running, "movedAtIndex">>;
 
+interface Surroundings {
+  readonly http: HttpClient;
+  readonly isForced: boolean;
+  readonly callers: EarlyCallers;
+}
+
 /**
  * Throws DataDirectoryError if the member must not start at its address. `isForced` says that it
  * will not contact its former peers.
@@ -35,7 +42,7 @@ type RecordAddress = (member: {
 export async function checkAddress(
   { config, logger, isAgent }: Omit<Starting, "threads">,
   known: KnownPeers | undefined,
-  { http, isForced }: { readonly http: HttpClient; readonly isForced: boolean },
+  { http, isForced, callers }: Surroundings,
 ): Promise<RecordAddress> {
   const paths = pathsOf(config.dataDirectory);
   const peerUrls = [...config.advertisePeerUrls];
@@ -50,13 +57,22 @@ export async function checkAddress(
       fulfilled(others.map((row) => fetchCluster(options, row.peerUrls))),
     ]);
     const facts = { known, peerUrls, clusters, isAgent, isForced };
-    const move = checkMove({ ...facts, isStillThere: probes.includes(true) });
+    let move = checkMove({ ...facts, isStillThere: probes.includes(true) });
+    if (move === "refused") {
+      // Behind NAT, a host may not reach itself. Its peers still call it at the listed URL.
+      await waitForCallers(holdingTimers, config.flags["election-timeout"]);
+      move = checkMove({
+        ...facts,
+        isStillThere: others.some((row) => isAt(row, callers(known.id))),
+      });
+    }
     if (move === "refused") {
       const id = formatId(known.id);
       throw new DataDirectoryError(
         `${paths.root} holds the data of member ${id}, which last ran at ` +
           `${last.peerUrls.join()}, and no member lists it at ${peerUrls.join()}, so this may ` +
-          "be a copy. If the member has moved, " +
+          "be a copy. If only --initial-advertise-peer-urls has changed, set it back. If the " +
+          "member has moved, " +
           `run \`etcdctl member update ${id} --peer-urls=${peerUrls.join()}\`, or ` +
           `delete ${paths.address} if the cluster has no quorum without it. To run a copy of ` +
           "the cluster, restore a snapshot of it",

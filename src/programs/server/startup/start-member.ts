@@ -46,7 +46,7 @@ import { openAuthSettings } from "../config/auth-settings.ts";
 import { type ApiExtension, serveClientApi } from "../listeners/client-api.ts";
 import { openDirectory, openPlainHost } from "../recovery/plain-host.ts";
 import { refuseRunningMember } from "./duplicate-member.ts";
-import { recordEarlyCallers } from "./early-callers.ts";
+import { type EarlyCallers, recordEarlyCallers } from "./early-callers.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
 import { refuseDeletingSidecar } from "../conversion/backup-sidecar.ts";
 import { adoptEtcdData } from "../conversion/etcd-import.ts";
@@ -131,7 +131,7 @@ async function attempt(
   parts.atClose("last", () => peerPorts.close());
   const callers = recordEarlyCallers(peerPorts);
   const config = await adoptEtcdData(prepared, peerPorts, logger);
-  const recordAddress = await refuseClone({ ...starting, config }, peerPorts);
+  const recordAddress = await refuseClone({ ...starting, config }, peerPorts, callers);
   await refuseEarlySwitch(config, peerPorts.http);
   const { promise: revocationsKnown, resolve: admitClients } = Promise.withResolvers<void>();
   const ports = await bindClientPorts(config, logger, {
@@ -268,6 +268,7 @@ async function unlessAddedAgain(
 async function refuseClone(
   starting: Starting,
   { http, urls: listening }: PeerPorts,
+  callers: EarlyCallers,
 ): ReturnType<typeof checkAddress> {
   const { config } = starting;
   const { dataDirectory, flags } = config;
@@ -278,7 +279,7 @@ async function refuseClone(
     await refuseRunningMember(known, { dataDirectory, http, listening });
     await refuseForeignMember(config, known, http);
   }
-  return checkAddress(starting, known, { http, isForced });
+  return checkAddress(starting, known, { http, isForced, callers });
 }
 
 async function prepareDirectories(starting: Starting, parts: Parts): Promise<void> {
