@@ -38,6 +38,8 @@ test("startMember: an option or flag that would have no effect → refused befor
   for (const [options, message] of mistakes) {
     await assert.rejects(startMember({ dataDirectory, ...options }), message);
   }
+  const surplus = [{ dataDirectory }, { timeoutMs: 5 }];
+  await assert.rejects(Reflect.apply(startMember, undefined, surplus), /at most 1 argument/);
   assert.equal(existsSync(dataDirectory), false);
 });
 

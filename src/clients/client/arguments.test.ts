@@ -14,6 +14,11 @@ test("arguments: one that is invalid or would have no effect → TypeError, and 
   const { kv } = client;
   const mistakes = [
     [() => kv.put("k", "v", { ttl: 5 }), /^kv.put has no option "ttl"; its .*ttlSeconds/],
+    [() => kv.put("k", "v", { prevKv: true }, { fence: 5 }), /^kv.put takes at most 3 arguments/],
+    [() => kv.increment("k", 1, {}, {}), /at most 3 arguments/],
+    [() => client.watch("k", {}, () => 0), /argument 3 is a value of type function$/],
+    [() => client.close({ timeoutMs: 5 }), /takes no arguments/],
+    [() => connect({ endpoints }, { tls: {} }), /at most 1 argument/],
     [() => kv.put("k", "v", 5), /as an object/],
     [() => kv.put("k", "v", new Map([["ttlSeconds", 5]])), /as an object, not .* Map/],
     [() => kv.get("k", AbortSignal.abort()), /no option "aborted"/],
@@ -39,7 +44,7 @@ test("arguments: one that is invalid or would have no effect → TypeError, and 
     [() => kv.txn().andThen(op.put("k", "v")), /call commit/],
     [() => kv.txn().if(true), /made by `compare`/],
     [() => kv.txn().andThen([op.get("k")]), /made by `op`/],
-    [() => kv.txn(undefined, { timeoutMs: 5 }), /takes no options/],
+    [() => kv.txn(undefined, { timeoutMs: 5 }), /takes at most 1 argument, but argument 2 is/],
     [() => kv.commit({ success: [] }), /three arrays/],
     [() => op.put("k", "v", { ttlSeconds: 5 }), /op.put has no option "ttlSeconds"/],
     [() => compare.modRevision("k", ">", undefined), /an integer/],
@@ -50,7 +55,7 @@ test("arguments: one that is invalid or would have no effect → TypeError, and 
     [() => client.session({ lease: 5n, ttlSeconds: 5 }), /exclude each other/],
     [() => client.lock("k", { timeoutMs: 5 }), /client.session/],
     [() => client.withLock("k", { ttlSeconds: 5 }, () => 0), /the work must be a function/],
-    [() => client.election("k", { ttlSeconds: 5 }), /takes no options/],
+    [() => client.election("k", { ttlSeconds: 5 }), /takes at most 1 argument, but argument 2 is/],
     [() => client.election("k").lead("v", () => 0, { signal: new AbortController() }), /Signal/],
     [() => client.lease.revoke(5), /bigint/],
     [() => client.guard({ key: "k", conditions: [{ equal: "a" }] }), /no option "equal"/],
@@ -79,7 +84,7 @@ test("arguments: one that is invalid or would have no effect → TypeError, and 
 test("arguments: an option that is undefined or null → is not set", async () => {
   const world = new World(1);
   const options = { limit: undefined, revision: null, other: undefined };
-  assert.equal((await world.end(world.client.kv.get("k", options))).count, 1);
+  assert.equal((await world.end(world.client.kv.get("k", options, undefined))).count, 1);
   world.client.close();
 });
 

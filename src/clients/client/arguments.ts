@@ -100,9 +100,48 @@ export function readKey(given: unknown): string | Buffer {
   return typeof given === "string" && given.isWellFormed() ? given : readBytes(given, "the key");
 }
 
-/** Refuses the arguments after the first `count`, for a method that could be given options. */
-export function refuseMore(method: string, given: { length: number }, count: number): void {
-  if (given.length > count) throw new TypeError(`${method} takes no options`);
+/** Throws if an argument after the first `count` is not undefined. */
+export function refuseSurplus(method: string, given: ArrayLike<unknown>, count: number): void {
+  for (let at = count; at < given.length; at += 1) {
+    if (given[at] === undefined) continue;
+    const limit = count === 0 ? "no arguments" : `at most ${count} argument${count > 1 ? "s" : ""}`;
+    throw new TypeError(`${method} takes ${limit}, but argument ${at + 1} is ${kindOf(given[at])}`);
+  }
+}
+
+type Method = (this: unknown, ...given: unknown[]) => unknown;
+
+/**
+ * Makes the methods of `target`, or `only` some, refuse more arguments than they declare. An async
+ * method rejects, and any other throws. `counts` has the number for each method with a default or
+ * rest parameter, which a function's `length` leaves out.
+ */
+export function limitArguments<T extends object>(
+  owner: string,
+  target: T,
+  { counts, only }: { counts?: { [Name in keyof T]?: number }; only?: (keyof T & string)[] } = {},
+): void {
+  for (const name of only ?? Object.getOwnPropertyNames(target)) {
+    const value: unknown = Object.getOwnPropertyDescriptor(target, name)?.value;
+    if (typeof value !== "function" || name === "constructor") continue;
+    const method = value as Method;
+    const count = counts?.[name as keyof T] ?? method.length;
+    const isAsync = method.constructor.name === "AsyncFunction";
+    const checked: Method = function (...given) {
+      refuseSurplus(`${owner}.${name}`, given, count);
+      return method.apply(this, given);
+    };
+    const rejecting: Method = async function (...given) {
+      return await checked.apply(this, given);
+    };
+    const withSurplus = isAsync ? rejecting : checked;
+    // Only forwards its arguments, so that V8 allocates nothing for them.
+    const limited: Method = function (...given) {
+      return given.length > count ? withSurplus.apply(this, given) : method.apply(this, given);
+    };
+    Object.defineProperty(limited, "name", { value: name });
+    Object.defineProperty(target, name, { value: limited });
+  }
 }
 
 /** A reader for each option of `T` and for no other, so that a type offers what its call takes. */

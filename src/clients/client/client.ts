@@ -2,7 +2,14 @@ import { bytesFromLatin1, latin1FromText, type Key, Prng } from "#base";
 import { Code } from "#errors";
 import { ClientGroup } from "#grpc";
 import type { Clock, Entropy, Timers } from "#io";
-import { borrowBytes, readBytes, reader, readFunction, readText, refuseMore } from "./arguments.ts";
+import {
+  borrowBytes,
+  limitArguments,
+  readBytes,
+  reader,
+  readFunction,
+  readText,
+} from "./arguments.ts";
 import { Balancer } from "./balancer.ts";
 import type { ClientOptions } from "./client-options.ts";
 import { Cluster } from "./cluster.ts";
@@ -163,7 +170,6 @@ export class Client {
 
   /** Returns an API for calls to one member. It need not be one of the client's endpoints. */
   at(endpoint: string): MemberClient {
-    refuseMore("client.at", arguments, 1);
     return new MemberClient(this.#core, readText(endpoint, "the endpoint"));
   }
 
@@ -234,8 +240,8 @@ export class Client {
   }
 
   /** Grants a lease and keeps it alive. */
-  session(options?: SessionOptions): Promise<Session> {
-    return Session.open(this.lease, options);
+  async session(options?: SessionOptions): Promise<Session> {
+    return await Session.open(this.lease, options);
   }
 
   /**
@@ -279,7 +285,6 @@ export class Client {
 
   /** Returns a handle for the election `name`, without sending a request. */
   election(name: Bytes): Election {
-    refuseMore("client.election", arguments, 1);
     return new Election(this.#patterns, readBytes(name, "the name"));
   }
 
@@ -288,8 +293,8 @@ export class Client {
    * read its keys, its conditions hold and its lock, if any, is held. Rejects with GuardError if a
    * condition is false, or if no read succeeds within `maxStaleMs`.
    */
-  guard(options: GuardOptions): Promise<Guard> {
-    if (this.#core.isClosed) return Promise.reject(closing());
+  async guard(options: GuardOptions): Promise<Guard> {
+    if (this.#core.isClosed) throw closing();
     // Give the guard full keys and a client that does not add the namespace. The switchovers of
     // `holdfast guard` find guards by key, and are unaware of namespaces.
     const core = this.#core;
@@ -302,7 +307,12 @@ export class Client {
       watch: (key: string, watch: WatchOptions) => this.#watch(Buffer.from(key), watch, ""),
     };
     const runtime = { client, clock: this.#bootClock, timers: core.timers };
-    return Guard.open(runtime, options, this.#guards, bytesFromLatin1(this.#namespace).toString());
+    return await Guard.open(
+      runtime,
+      options,
+      this.#guards,
+      bytesFromLatin1(this.#namespace).toString(),
+    );
   }
 
   /**
@@ -337,6 +347,8 @@ export class Client {
     this.close();
   }
 }
+
+limitArguments("client", Client.prototype);
 
 function coreOf(options: ClientOptions, io: ClientSeams): Core {
   const { clock, timers } = io;

@@ -1,4 +1,4 @@
-import { listOf, optionsReader, readFlag, readId, readText } from "./arguments.ts";
+import { limitArguments, listOf, optionsReader, readFlag, readId, readText } from "./arguments.ts";
 import type { Core } from "./core.ts";
 import { METHODS } from "./methods.ts";
 import { CALL, readWriteOptions, WRITE } from "./option-rules.ts";
@@ -68,3 +68,5 @@ export class Cluster {
     return await this.#core.unary(METHODS.memberPromote, { id: readId(id, "the member") }, call);
   }
 }
+
+limitArguments("cluster", Cluster.prototype);

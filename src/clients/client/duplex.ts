@@ -2,6 +2,7 @@
 import { Code } from "#errors";
 import { type ClientCall, type GrpcClient, INCARNATION_FIELD } from "#grpc";
 import type { Clock, Timer } from "#io";
+import { limitArguments } from "./arguments.ts";
 import { offAbort, onAbort } from "./abort.ts";
 import type { Waiter } from "./balancer.ts";
 import type { CallContext } from "./call-context.ts";
@@ -275,3 +276,5 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
     return this;
   }
 }
+
+limitArguments("stream", DuplexCall.prototype, { only: ["send", "halfClose", "cancel"] });

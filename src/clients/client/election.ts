@@ -1,4 +1,4 @@
-import { readBytes, readFunction } from "./arguments.ts";
+import { limitArguments, readBytes, readFunction } from "./arguments.ts";
 import { Contender, OLDEST, queuePrefix, refusal } from "./contender.ts";
 import { cancelled, rejectWithCaller } from "./error.ts";
 import { isTransient } from "./error-table.ts";
@@ -76,6 +76,8 @@ export class Leadership {
     return await this.#contender.release(readWaitOptions(options, "leadership.resign"));
   }
 }
+
+limitArguments("leadership", Leadership.prototype);
 
 /** A leader election: candidates queue under a name, and the oldest one leads. */
 export class Election {
@@ -209,3 +211,5 @@ export class Election {
     return next.value?.events[0]?.kv.modRevision ?? 0;
   }
 }
+
+limitArguments("election", Election.prototype);

@@ -12,6 +12,7 @@
 import { errorText } from "#base";
 import { Code, errors } from "#errors";
 import type { Clock, Timer } from "#io";
+import { limitArguments } from "./arguments.ts";
 import type { Core } from "./core.ts";
 import type { DuplexCall } from "./duplex.ts";
 import { ClientError, closing } from "./error.ts";
@@ -103,6 +104,8 @@ class Keeper implements LeaseKeeper {
     this.#remove(this);
   }
 }
+
+limitArguments("keeper", Keeper.prototype, { only: ["stop"] });
 
 /**
  * Returns how often to check whether a lease with this TTL is due for renewal or has expired. A TTL

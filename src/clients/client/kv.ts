@@ -1,5 +1,6 @@
 import {
   borrowBytes,
+  limitArguments,
   listOf,
   optionsReader,
   readBytes,
@@ -10,7 +11,6 @@ import {
   readId,
   readKey,
   readPositive,
-  refuseMore,
   refuseTogether,
 } from "./arguments.ts";
 import { METHODS } from "./methods.ts";
@@ -186,7 +186,6 @@ export class Kv {
 
   /** Returns a transaction builder, initialized from `parts` if given. */
   txn(parts?: TxnParts): TxnBuilder {
-    refuseMore("kv.txn", arguments, 1);
     const builder = new TxnBuilder((whole, options) => this.commit(whole, options));
     if (parts === undefined) return builder;
     const { compare, success, failure } = readParts(parts, "kv.txn");
@@ -202,6 +201,8 @@ export class Kv {
     return await fenced(readCommit(options, "commit"), (call) => this.#store.commit(txn, call));
   }
 }
+
+limitArguments("kv", Kv.prototype, { counts: { increment: 3 } });
 
 /** Sends a write. If a fence refuses its repetition, the first attempt may still have passed. */
 function fenced<O extends FencedOptions, R>(

@@ -1,7 +1,14 @@
 import { bytesFromLatin1, type Key } from "#base";
 import { errors } from "#errors";
 import type { Clock } from "#io";
-import { optionsReader, readFlag, readFunction, readId, readPositive } from "./arguments.ts";
+import {
+  limitArguments,
+  optionsReader,
+  readFlag,
+  readFunction,
+  readId,
+  readPositive,
+} from "./arguments.ts";
 import type { Core } from "./core.ts";
 import { ClientError } from "./error.ts";
 import { KeepAliveHub, type KeepAliveOptions, type LeaseKeeper, RENEW_ONCE } from "./keep-alive.ts";
@@ -126,3 +133,5 @@ export class Lease {
     throw new ClientError(errors.LeaseNotFound.code, errors.LeaseNotFound.message);
   }
 }
+
+limitArguments("lease", Lease.prototype);

@@ -1,4 +1,4 @@
-import { optionsReader, readFlag } from "./arguments.ts";
+import { limitArguments, optionsReader, readFlag } from "./arguments.ts";
 import { Contender, failureOf, refusal, withSession } from "./contender.ts";
 import { readWaitOptions, WAIT } from "./option-rules.ts";
 import { within } from "./patterns/context.ts";
@@ -91,3 +91,5 @@ export class Lock {
     return await this.#contender.release(readWaitOptions(options, "lock.unlock"), this.#endTurn);
   }
 }
+
+limitArguments("lock", Lock.prototype);

@@ -1,5 +1,13 @@
 import { AlarmAction } from "#wire";
-import { oneOf, optionsReader, readCount, readFlag, readId, readText } from "./arguments.ts";
+import {
+  limitArguments,
+  oneOf,
+  optionsReader,
+  readCount,
+  readFlag,
+  readId,
+  readText,
+} from "./arguments.ts";
 import type { Core } from "./core.ts";
 import { ALARM_NUMBERS, METHODS, STREAMS } from "./methods.ts";
 import { readCallOptions, readWriteOptions, WAIT } from "./option-rules.ts";
@@ -53,18 +61,18 @@ export class Maintenance {
   }
 
   /** Lists the active alarms: all of them, or those of one kind. */
-  alarms(kind: AlarmKind = "none", options?: CallOptions): Promise<AlarmResponse> {
-    return this.#alarm(AlarmAction.GET, 0n, kind, options);
+  async alarms(kind: AlarmKind = "none", options?: CallOptions): Promise<AlarmResponse> {
+    return await this.#alarm(AlarmAction.GET, 0n, kind, options);
   }
 
   /** Raises an alarm for a member. An alarm can make the whole cluster refuse writes. */
-  activateAlarm(memberId: bigint, kind: AlarmKind, options?: CallOptions) {
-    return this.#alarm(AlarmAction.ACTIVATE, memberId, kind, options);
+  async activateAlarm(memberId: bigint, kind: AlarmKind, options?: CallOptions) {
+    return await this.#alarm(AlarmAction.ACTIVATE, memberId, kind, options);
   }
 
   /** Clears one member's alarm. The response lists it, or is empty if it was not active. */
-  deactivateAlarm(memberId: bigint, kind: AlarmKind, options?: CallOptions) {
-    return this.#alarm(AlarmAction.DEACTIVATE, memberId, kind, options);
+  async deactivateAlarm(memberId: bigint, kind: AlarmKind, options?: CallOptions) {
+    return await this.#alarm(AlarmAction.DEACTIVATE, memberId, kind, options);
   }
 
   async #alarm(
@@ -96,6 +104,8 @@ export class Maintenance {
     return await this.#core.unary(METHODS.downgrade, request, call);
   }
 }
+
+limitArguments("maintenance", Maintenance.prototype, { counts: { alarms: 2 } });
 
 /** Calls to one member. Get it from {@link Client.at}. */
 export class MemberClient {
@@ -175,3 +185,5 @@ export class MemberClient {
     return await this.#core.ask(STREAMS.snapshot, {}, this.#pinned(call));
   }
 }
+
+limitArguments("member", MemberClient.prototype, { counts: { hashKv: 2, health: 2 } });

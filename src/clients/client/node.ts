@@ -9,6 +9,7 @@ import {
   systemEntropy,
   systemTimers,
 } from "#host/outbound";
+import { refuseSurplus } from "./arguments.ts";
 import { Client, type ClientSeams } from "./client.ts";
 import {
   type ClientOptions,
@@ -24,6 +25,7 @@ import {
  * @throws TypeError if an endpoint or an option is malformed.
  */
 export function connect(options: ClientOptions): Client {
+  refuseSurplus("connect", arguments, 1);
   const read = readClientOptions(options);
   const currentTls = tlsSourceOf(read.tls ?? {});
   const io: ClientSeams = {

@@ -1,5 +1,12 @@
 import { onAbort, unlessCancelled } from "./abort.ts";
-import { optionsReader, reader, readId, readPositive, refuseTogether } from "./arguments.ts";
+import {
+  limitArguments,
+  optionsReader,
+  reader,
+  readId,
+  readPositive,
+  refuseTogether,
+} from "./arguments.ts";
 import type { Claim } from "./claim.ts";
 import { isRefusal } from "./error.ts";
 import type { LeaseKeeper } from "./keep-alive.ts";
@@ -120,6 +127,8 @@ export class Session {
     };
   }
 }
+
+limitArguments("session", Session.prototype);
 
 /**
  * The property in which a session stores its claims. A symbol keeps it out of the public type, and

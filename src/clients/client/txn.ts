@@ -11,12 +11,13 @@ import {
   type TxnRequest,
 } from "#wire";
 import {
+  limitArguments,
   listOf,
   oneOf,
   optionsReader,
-  type Reader,
   readBytes,
   reader,
+  type Reader,
   readId,
   readInteger,
   readKey,
@@ -163,6 +164,9 @@ export const op = {
   txn: (txn: TxnParts): Op => ({ madeBy: "op", kind: "txn", txn: readParts(txn, "op.txn") }),
 };
 
+limitArguments("compare", compare);
+limitArguments("op", op);
+
 const RESULTS: Readonly<Record<Relation, number>> = {
   "=": CompareResult.EQUAL,
   "!=": CompareResult.NOT_EQUAL,
@@ -246,6 +250,8 @@ export class TxnBuilder implements TxnParts {
     return this.#commit(this, options);
   }
 }
+
+limitArguments("txn", TxnBuilder.prototype, { only: ["commit"] });
 
 // `await` on a builder would otherwise succeed without running the transaction.
 // oxlint-disable-next-line unicorn/no-thenable

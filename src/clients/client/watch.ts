@@ -4,6 +4,7 @@ import { errors } from "#errors";
 import type { RangeRequest, WatchCreateRequest, WatchId, WatchResponse } from "#wire";
 import { offAbort, onAbort } from "./abort.ts";
 import {
+  limitArguments,
   listOf,
   oneOf,
   optionsReader,
@@ -452,3 +453,5 @@ export class Subscription implements Watch {
     return this;
   }
 }
+
+limitArguments("watch", Subscription.prototype, { only: ["cancel"] });

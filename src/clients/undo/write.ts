@@ -74,7 +74,7 @@ export class UndoWriter {
   async #commit(batch: readonly UndoChange[]): Promise<void> {
     const { client, options } = this.#cluster;
     const guarded = batch.map(guardedTxnOf);
-    const nested = { compare: [], success: guarded.map(op.txn), failure: [] };
+    const nested = { compare: [], success: guarded.map((txn) => op.txn(txn)), failure: [] };
     const isNested = batch.length > 1;
     // Each change is conditional, so a retry is safe, for example after a leader change.
     const response = await client.kv.commit(isNested ? nested : (guarded[0] as TxnParts), {

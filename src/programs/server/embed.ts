@@ -1,5 +1,6 @@
 import { isTlsUrl } from "#base";
 import type { Client, ClientOptions } from "#client";
+import { refuseSurplus } from "#client/arguments";
 import { holdingTimers, systemTimers } from "#host";
 import { SILENT_LOGGER, waitAtMost } from "#io";
 import { findingText } from "#runbook";
@@ -30,6 +31,7 @@ export interface EmbeddedMember extends RunningMember {
  * installs no signal handlers, never exits, and reads no ETCD_* variables or configuration file.
  */
 export async function startEmbedded(options: StartMemberOptions): Promise<EmbeddedMember> {
+  refuseSurplus("startMember", arguments, 1);
   const read = readStartOptions(options, "startMember");
   const { signal, timeoutMs = Number.POSITIVE_INFINITY, logger = SILENT_LOGGER } = read;
   const { config, warnings } = embeddedConfigOf(read);

@@ -332,7 +332,8 @@ async function acceptedBy(call: Call): Promise<string[]> {
   return names.split(", ").filter((name) => !INTERNAL.includes(name));
 }
 
-test("options: the tables here list every public method", async () => {
+/** One object of each class whose methods are all public. */
+async function openAll() {
   const { rig, client } = await open();
   const opened = await rig.end(
     Promise.all([
@@ -356,10 +357,40 @@ test("options: the tables here list every public method", async () => {
     client.election("e"),
     ...opened,
   ];
+  return { rig, client, objects };
+}
+
+function methodsOf(object: object): string[] {
+  return Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(object)))
+    .filter(([name, { value }]) => typeof value === "function" && name !== "constructor")
+    .map(([name]) => name);
+}
+
+test("arguments: more than a public method takes → TypeError", async () => {
+  const { rig, client, objects } = await openAll();
+  const methods: [object, string[]][] = [
+    ...objects.map((object): [object, string[]] => [object, methodsOf(object)]),
+    [op, Object.keys(op)],
+    [compare, Object.keys(compare)],
+    [client.watch("k"), ["cancel"]],
+    [client.lease.keepAlive(LEASE), ["stop"]],
+    [await rig.end(client.stream(STREAMS.watch)), ["send", "halfClose", "cancel"]],
+  ];
+  const takesAnyNumber = ["if", "andThen", "orElse", "then"];
+  for (const [object, names] of methods) {
+    for (const name of names.filter((name) => !takesAnyNumber.includes(name))) {
+      const call = async (): Promise<unknown> =>
+        await Reflect.apply(Reflect.get(object, name), object, [{}, {}, {}, {}, {}]);
+      const message = new RegExp(`\\.${name} takes (no arguments|at most)`);
+      await assert.rejects(call, { name: "TypeError", message }, name);
+    }
+  }
+});
+
+test("options: the tables here list every public method", async () => {
+  const { objects } = await openAll();
   const found = objects.flatMap((object) =>
-    Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(object)))
-      .filter(([name, { value }]) => typeof value === "function" && name !== "constructor")
-      .map(([name]) => `${object.constructor.name}.${name}`),
+    methodsOf(object).map((name) => `${object.constructor.name}.${name}`),
   );
   found.push(
     "connect",

@@ -1,7 +1,15 @@
 /** `client.guard`: configuration that a program may act on only while it is provably fresh. */
 import type { Timer } from "#io";
 import { checkedOnRead, offAbort, onAbort } from "../abort.ts";
-import { listOf, oneOf, optionsReader, reader, readFlag, readText } from "../arguments.ts";
+import {
+  limitArguments,
+  listOf,
+  oneOf,
+  optionsReader,
+  reader,
+  readFlag,
+  readText,
+} from "../arguments.ts";
 import { deadlineExceeded, shareAcrossCopies } from "../error.ts";
 import { WAIT } from "../option-rules.ts";
 import { sameValues, validateConditions } from "./conditions.ts";
@@ -268,6 +276,8 @@ export class Guard {
     this.#abort.abort(error);
   }
 }
+
+limitArguments("guard", Guard.prototype);
 
 function monitorOptionsOf(options: GuardOptions, namespace: string): MonitorOptions {
   const { key, equals, method = "quorum", onChange = "abort" } = options;

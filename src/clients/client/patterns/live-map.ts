@@ -3,7 +3,7 @@
  * listed again if the watch ends.
  */
 import { assert } from "#base";
-import { borrowBytes, optionsReader, readFunction } from "../arguments.ts";
+import { borrowBytes, limitArguments, optionsReader, readFunction } from "../arguments.ts";
 import { isRevisionGone } from "../cluster-reset.ts";
 import { FIRST_WATCH_MS_MAX } from "../limits.ts";
 import { WAIT } from "../option-rules.ts";
@@ -296,6 +296,8 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
     }
   }
 }
+
+limitArguments("liveMap", LiveMap.prototype);
 
 /**
  * Decodes a key as text. If it is not valid UTF-8, bytes from 0x80 are mapped to U+DC80 and up, so

@@ -4,7 +4,7 @@
  * restore.
  */
 import { offAbort, onAbort, unlessCancelled } from "../abort.ts";
-import { optionsReader, readFunction, readPositive } from "../arguments.ts";
+import { limitArguments, optionsReader, readFunction, readPositive } from "../arguments.ts";
 import { isRevisionGone } from "../cluster-reset.ts";
 import { isRefusal } from "../error.ts";
 import type { LeaseKeeper } from "../keep-alive.ts";
@@ -191,3 +191,5 @@ export class Registration {
     queueMicrotask(() => this.#scope.signal.aborted || this.#options.onError?.(error));
   }
 }
+
+limitArguments("registration", Registration.prototype);
