@@ -78,7 +78,10 @@ export class Contender {
 
   /** A condition that is true while the granted key exists. */
   get fence(): Compare {
-    this.#fence ??= compare.createRevision(this.key, "=", this.revision);
+    this.#fence ??= {
+      ...compare.createRevision(this.key, "=", this.revision),
+      namespace: this.#client.namespace,
+    };
     return this.#fence;
   }
 

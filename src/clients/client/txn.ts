@@ -183,7 +183,7 @@ const TARGETS = {
 
 export function txnRequestOf(parts: TxnParts, namespace: Key): TxnRequest {
   return {
-    compare: parts.compare.map((part) => compareOf(part, namespace)),
+    compare: parts.compare.map((part) => compareOf(part, part.namespace ?? namespace)),
     success: parts.success.map((part) => requestOpOf(part, namespace)),
     failure: parts.failure.map((part) => requestOpOf(part, namespace)),
   };

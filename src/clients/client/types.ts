@@ -95,6 +95,8 @@ export interface Compare {
   readonly relation: Relation;
   /** The field to test, and the value to compare it with. */
   readonly operand: NonNullable<WireCompare["operand"]>;
+  /** @internal A fence has the namespace of its lock, which replaces that of the writer. */
+  readonly namespace?: string;
   /** @internal Shows that the arguments have been checked and copied. */
   readonly madeBy: "compare";
 }
