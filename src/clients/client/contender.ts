@@ -33,6 +33,10 @@ export function refusal(
   return new ClientError(errors[id].code, errors[id].message);
 }
 
+export function keyGone(): Error {
+  return new Error("its key was deleted, or its lease revoked");
+}
+
 export const OLDEST = {
   prefix: true,
   sortTarget: "create",
@@ -151,7 +155,7 @@ export class Contender {
         if (!mayPass && !isRefusal(error, "Compacted")) throw error;
       }
     }
-    throw new Error("its key was deleted, or its lease revoked");
+    throw keyGone();
   }
 
   /**

@@ -1,7 +1,7 @@
 /** Locks, registrations and updates, in orders of events that need simulated time. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LockLostError } from "#client";
+import { type Hold, LockLostError } from "#client";
 import { Rig } from "./rig.ts";
 
 test("fence: the writer has another namespace than the lock → writes until the lock is released", async () => {
@@ -19,4 +19,23 @@ test("fence: the writer has another namespace than the lock → writes until the
   for (const { kv } of writers) {
     await assert.rejects(rig.end(kv.put("k", "late", { fence })), LockLostError);
   }
+});
+
+test("withLock and lead: the key is deleted, and the work ends before the watch tells → the loss is reported", async () => {
+  const rig = await Rig.open();
+  const client = rig.connect();
+  const loseUnnoticed = async ({ signal, fence }: Hold): Promise<void> => {
+    rig.isSilent = true;
+    await rig.admin.kv.delete(fence.key);
+    rig.isSilent = false;
+    assert.equal(signal.aborted, false);
+  };
+  await assert.rejects(rig.end(client.withLock("l", loseUnnoticed)), LockLostError);
+
+  const errors: unknown[] = [];
+  const work = (hold: Hold) => errors.length > 0 || loseUnnoticed(hold);
+  await rig.end(client.election("e").lead("v", work, { onError: (error) => errors.push(error) }));
+  assert.equal(errors.length, 1);
+  assert.ok(errors[0] instanceof LockLostError);
+  assert.deepEqual((await rig.end(client.lease.leases())).leases, []);
 });

@@ -4,7 +4,7 @@ import { Code } from "#errors";
 import { waitAtMost } from "#io";
 import { checkedOnRead, offAbort, onAbort, untilAborted } from "../abort.ts";
 import { optionsReader, readFlag, readFunction, readPositive } from "../arguments.ts";
-import { Contender } from "../contender.ts";
+import { Contender, keyGone } from "../contender.ts";
 import { ClientError, isRefusal } from "../error.ts";
 import { isTransient } from "../error-table.ts";
 import { ClusterResetError } from "../cluster-reset.ts";
@@ -144,7 +144,7 @@ class Tenure {
       ticker.cancel();
       offAbort(stop, onStop);
       this.#check();
-      await this.release();
+      await this.release(this.loss === undefined);
     }
   }
 
@@ -165,14 +165,27 @@ class Tenure {
   /**
    * Releases the lock by revoking its lease. Waits only briefly, but retries in the background
    * until the cluster responds. Relying on expiry would block the queue for a full TTL after an
-   * outage, because the server then restarts every TTL.
+   * outage, because the server then restarts every TTL. With `confirms`, it first checks for a loss
+   * that the watch has not reported yet.
    */
-  async release(): Promise<void> {
+  async release(confirms = false): Promise<void> {
     this.#isOver = true;
     this.#control.abort(new LockLostError(this.#name, new Error("it was released")));
-    const revoked = this.#contender.session.close({ isRepeatable: true, timeoutMs: Infinity });
+    const revoke = (): Promise<void> =>
+      this.#contender.session.close({ isRepeatable: true, timeoutMs: Infinity });
+    const revoked = confirms ? this.#confirm().then(revoke, revoke) : revoke();
     // Ignore a failed revocation, which must not hide the work's result. The lease will expire.
     await waitAtMost(this.#context.core.timers, CLEANUP_MS_MAX, Promise.allSettled([revoked]));
+  }
+
+  /**
+   * Records a loss if the key is gone. A revocation does not show that, and a deletion that is sent
+   * twice would miss the key too. If the read fails, the unexpired lease is the only evidence.
+   */
+  async #confirm(): Promise<void> {
+    const { key, revision } = this.#contender;
+    const { kvs } = await this.#context.store.get(key, { timeoutMs: CLEANUP_MS_MAX });
+    if (kvs[0]?.createRevision !== revision) this.loss = new LockLostError(this.#name, keyGone());
   }
 }
 
