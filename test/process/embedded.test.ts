@@ -4,10 +4,13 @@ import { once } from "node:events";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { Worker } from "node:worker_threads";
+import { type Logger, SILENT_LOGGER } from "#io";
 import { startMember } from "../../src/index.ts";
 import { freePort } from "../support/harness/ports.ts";
-import { run, temporaryDirectory } from "../support/harness/process.ts";
+import { poll, run, temporaryDirectory } from "../support/harness/process.ts";
 
 const LIBRARY = JSON.stringify(import.meta.resolve("../../src/index.ts"));
 
@@ -121,4 +124,17 @@ test("startMember: the process exits while it commits → nothing is printed, an
   ]);
   assert.deepEqual([code, stderr], [0, ""]);
   await assertReopens(dataDirectory, Number(stdout));
+});
+
+test("close: nothing refers to the member afterwards, so its memory is freed", async (t) => {
+  setFlagsFromString("--expose-gc");
+  const collect = runInNewContext("gc") as () => void;
+  // Every part of a member refers to its logger.
+  const startAndClose = async (): Promise<WeakRef<object>> => {
+    const logger: Logger = { ...SILENT_LOGGER, child: () => logger };
+    await (await startMember({ dataDirectory: directoryOf(t), logger })).close();
+    return new WeakRef(logger);
+  };
+  const logger = await startAndClose();
+  await poll("the member to be freed", () => (collect(), logger.deref() === undefined));
 });

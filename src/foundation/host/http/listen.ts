@@ -81,6 +81,8 @@ interface Binding {
 
 /** Binds all URLs or none. Throws a HostError that names the URL and the reason. */
 export async function listen(options: ListenOptions): Promise<Listener[]> {
+  // An acceptor stops with its last listener. Without one, its timer would keep the handlers alive.
+  if (options.urls.length === 0) return [];
   const acceptor = new Acceptor(options);
   const listeners: Listener[] = [];
   try {
