@@ -179,8 +179,8 @@ export type NewValue = Bytes | null | undefined;
 export interface UpdateOptions extends FencedOptions {
   /**
    * No new attempt begins after this time. Each request within an attempt also gets this full
-   * timeout, so that a write is not abandoned just after it was sent. Default: the client's
-   * `timeoutMs`.
+   * timeout, so that a write is not abandoned just after it was sent. So does the update function:
+   * if it takes longer, the update rejects without writing. Default: the client's `timeoutMs`.
    */
   readonly timeoutMs?: number | undefined;
   /**

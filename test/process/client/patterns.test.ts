@@ -129,13 +129,19 @@ function updates(open: Open): void {
       started.resolve();
       return new Promise<never>(() => {});
     };
-    const stuck = client.kv.update("k", hang, { signal: control.signal, timeoutMs: 3_000 });
+    const stuck = assert.rejects(
+      client.kv.update("k", hang, { timeoutMs: 3_000 }),
+      /timed out before its function returned/,
+    );
     const queued = client.kv.increment("k", 1, { timeoutMs: 1 });
     await assert.rejects(queued, /"k" timed out behind this client's earlier updates/);
     await started.promise;
     assert.equal(await client.kv.increment("k"), 1);
-    control.abort();
-    await assert.rejects(stuck, { message: "context canceled" });
+    await stuck;
+    const abortAndHang = () => (control.abort(), hang());
+    await assert.rejects(client.kv.update("k", abortAndHang, control), {
+      message: "context canceled",
+    });
   });
 
   test("update: arguments that the types forbid → an error that names them, and no write", async (t) => {

@@ -39,3 +39,14 @@ test("withLock and lead: the key is deleted, and the work ends before the watch 
   assert.ok(errors[0] instanceof LockLostError);
   assert.deepEqual((await rig.end(client.lease.leases())).leases, []);
 });
+
+test("update: its function outlasts timeoutMs → rejects at that time, and never writes", async () => {
+  const rig = await Rig.open();
+  const value = Promise.withResolvers<string>();
+  const update = rig.connect().kv.update("k", () => value.promise, { timeoutMs: 200 });
+  await assert.rejects(rig.end(update), { message: /function returned/, isUnprocessed: true });
+  assert.equal(rig.time.monotonicMs(), 200);
+  value.resolve("late");
+  await rig.pass(200);
+  assert.deepEqual(await rig.list("k"), []);
+});

@@ -65,15 +65,26 @@ export class Updater {
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     const turn = this.turns.take(names);
     const scope = scopeOf(core, options.signal);
-    const timer = timers.after(timeoutMs, () => scope.abort(timedOutInQueue(keys)));
+    let timer = timers.after(timeoutMs, () => scope.abort(timedOutInQueue(keys)));
     const run: Run = { ...options, signal: scope.signal, mayBeApplied: false };
+    const giveUp = (): void =>
+      scope.abort(timedOut(Code.DEADLINE_EXCEEDED, keys, "before its function returned"));
+    const changeInTime: UpdateFunction = async (values) => {
+      const endMs = clock.monotonicMs() + timeoutMs;
+      timer = timers.after(timeoutMs, giveUp);
+      const changed = await change(values);
+      timer.cancel();
+      // The timer cannot fire while the function blocks the event loop.
+      if (clock.monotonicMs() >= endMs) giveUp();
+      return changed;
+    };
     try {
       await untilAborted(turn.ready, scope.signal);
       timer.cancel();
       if (clock.monotonicMs() >= deadlineMs) throw timedOutInQueue(keys);
       turn.begin(timeoutMs);
       for (let conflicts = 1; ; conflicts += 1) {
-        const result = await this.attempt(keys, change, run);
+        const result = await this.attempt(keys, changeInTime, run);
         if (result !== undefined) return result;
         const delayMs = this.delayAfter(conflicts);
         if (clock.monotonicMs() + delayMs >= deadlineMs) throw conflicted(keys, conflicts, run);
