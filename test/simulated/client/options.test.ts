@@ -182,6 +182,7 @@ const METHODS_WITH_OPTIONS: Readonly<Record<string, Method>> = {
   },
   "Lock.unlock": (client) => held(client).then((lock) => (o) => lock.unlock(o)),
   "Registration.close": (client) => client.register("r", "v").then((one) => (o) => one.close(o)),
+  "Guard.close": (client) => client.guard({ key: "k" }).then((guard) => (o) => guard.close(o)),
   "Election.lead": (client) => (o) => client.election("taken").lead("v", () => 1, o),
   "Election.campaign": async (client) => {
     const session = await client.session();
@@ -199,11 +200,11 @@ const METHODS_WITH_OPTIONS: Readonly<Record<string, Method>> = {
   },
 };
 
-/** The other methods. Of these only `Guard.close` waits, and for a few seconds at most. */
+/** The other methods. None of them waits. */
 const METHODS_WITHOUT_OPTIONS = `
   Client.setEndpoints Client.credentialHeaders Client.at Client.requestProgress Client.election
   Client.close Kv.txn TxnBuilder.if TxnBuilder.andThen TxnBuilder.orElse TxnBuilder.then op.txn
-  Session.orphan Session.isTaken Session.takeTurn Guard.assertFresh Guard.close LiveMap.get
+  Session.orphan Session.isTaken Session.takeTurn Guard.assertFresh LiveMap.get
   LiveMap.has LiveMap.keys LiveMap.values LiveMap.entries LiveMap.close`;
 
 /** For each option, the values to try. `note` adds to what the caller sees. */

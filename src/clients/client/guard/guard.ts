@@ -1,6 +1,6 @@
 /** `client.guard`: configuration that a program may act on only while it is provably fresh. */
 import type { Timer } from "#io";
-import { checkedOnRead, offAbort, onAbort } from "../abort.ts";
+import { checkedOnRead, offAbort, onAbort, unlessCancelled } from "../abort.ts";
 import {
   limitArguments,
   listOf,
@@ -11,7 +11,8 @@ import {
   readText,
 } from "../arguments.ts";
 import { deadlineExceeded, shareAcrossCopies } from "../error.ts";
-import { WAIT } from "../option-rules.ts";
+import { readWaitOptions, WAIT } from "../option-rules.ts";
+import type { WaitOptions } from "../types.ts";
 import { sameValues, validateConditions } from "./conditions.ts";
 import { GuardMonitor } from "./monitor.ts";
 import { REGISTRY_PREFIX_DEFAULT } from "./registry.ts";
@@ -217,13 +218,25 @@ export class Guard {
     if (permit !== undefined) this.#adopt(permit);
   }
 
-  /** Call once the work has stopped. Unregisters the guard and releases its lock, if any. */
-  close(): Promise<void> {
+  /**
+   * Call once the work has stopped. Unregisters the guard and releases its lock, if any. In an
+   * outage it resolves after two seconds. `signal` and `timeoutMs` reject, but the release goes on.
+   */
+  async close(options?: WaitOptions): Promise<void> {
+    const { signal, timeoutMs } = readWaitOptions(options, "guard.close");
     this.#closing ??= this.#monitor.close().then(() => undefined);
     this.#active.delete(this);
     this.#end(new GuardError("closed", "the guard was closed"));
     this.#graceTimer?.cancel();
-    return this.#closing;
+    const late = Promise.withResolvers<never>();
+    const expire = (): void => late.reject(deadlineExceeded("the guard to close"));
+    const timer =
+      timeoutMs === undefined ? undefined : this.#runtime.timers.after(timeoutMs, expire);
+    try {
+      await unlessCancelled(Promise.race([this.#closing, late.promise]), signal);
+    } finally {
+      timer?.cancel();
+    }
   }
 
   /** Closes the guard at the end of an `await using` block. */
