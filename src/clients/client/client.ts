@@ -248,10 +248,10 @@ export class Client {
    * Acquires the lock `name`, waiting if needed. It is held until `unlock` or the session's end.
    * Tasks that share a session also exclude each other.
    *
-   * A wait that fails or is aborted leaves the lock's queue; during an outage the client retries
-   * that removal until the session ends. If a request that timed out creates the key later, the
-   * session deletes it. A waiter whose key or lease is deleted rejects with "mutex: session is
-   * expired".
+   * A wait that fails or is aborted leaves the lock's queue, which delays its rejection by up to
+   * 500 ms; during an outage the client retries that removal until the session ends. If a request
+   * that timed out creates the key later, the session deletes it. A waiter whose key or lease is
+   * deleted rejects with "mutex: session is expired".
    */
   async lock(name: Bytes, session: Session, options?: LockOptions): Promise<Lock> {
     return await Lock.acquire(
