@@ -50,3 +50,21 @@ test("update: its function outlasts timeoutMs → rejects at that time, and neve
   await rig.pass(200);
   assert.deepEqual(await rig.list("k"), []);
 });
+
+test("register: the key expires, and the older registration writes it first → the newer takes it back", async () => {
+  const rig = await Rig.open();
+  const values = async (): Promise<string[]> =>
+    (await rig.list("r")).map(({ value }) => String(value));
+  const older = await rig.end(rig.admin.register("r", "old"));
+  const newer = await rig.end(rig.connect().register("r", "new", { ttlSeconds: 2 }));
+  rig.isDown = true;
+  rig.cut();
+  await rig.until(() => !older.isRegistered);
+  await rig.until(() => older.isRegistered);
+  assert.deepEqual(await values(), ["old"]);
+  rig.heal();
+  await rig.until(() => newer.isRegistered && !older.isRegistered);
+  const settled = await rig.list("r");
+  await rig.pass(2_000);
+  assert.deepEqual([await values(), await rig.list("r")], [["new"], settled]);
+});

@@ -41,6 +41,11 @@ export class Registration {
   readonly #lease: bigint;
   readonly #scope: AbortController;
   #keeper: LeaseKeeper | undefined = undefined;
+  /**
+   * The lease that the key had before this registration first wrote it, or 0n. Its owner is
+   * certainly older, so two registrations never have each other's lease here.
+   */
+  #predecessor: bigint | undefined = undefined;
   #isRegistered = false;
   #revoked: Promise<void> | undefined = undefined;
 
@@ -119,7 +124,8 @@ export class Registration {
   /**
    * Makes sure that the lease is being renewed and the key is in place, and returns the read that
    * shows it. A new registration `takesOver` a key that has another lease, as a restarted process
-   * must. Later it leaves such a key alone, or two processes would overwrite each other forever.
+   * must. Later it takes the key only from its predecessor, or two processes would overwrite each
+   * other forever.
    */
   async #write(call: WaitOptions, takesOver: boolean): Promise<RangeResponse> {
     const { store, lease: leases } = this.#context;
@@ -138,7 +144,9 @@ export class Registration {
       const [found] = read.kvs;
       this.#isRegistered = found?.lease === lease && found.value.equals(this.#value);
       if (this.#isRegistered) return read;
-      if (!takesOver && found !== undefined && found.lease !== 0n && found.lease !== lease) {
+      const owner = found?.lease ?? 0n;
+      this.#predecessor ??= owner;
+      if (!takesOver && owner !== 0n && owner !== lease && owner !== this.#predecessor) {
         this.#report(new Error(`another client has taken "${String(key)}"; waiting for its end`));
         return read;
       }
