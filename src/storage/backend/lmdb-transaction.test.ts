@@ -72,7 +72,12 @@ test("writeTransaction: a refused put, or an error of the caller → nothing is 
 test("writeTransaction: the process exits half-way → it does not hang, and nothing is written or printed", async (t) => {
   const { path, get } = setUp(t);
   const from = (name: string) => JSON.stringify(import.meta.resolve(`./${name}.ts`));
-  for (const exit of ["process.exit(7)", "await sleep(200); process.exit(7)"]) {
+  const withoutDevNull = `
+    const { default: fs } = await import("node:fs");
+    fs.openSync = () => { throw new Error("EMFILE"); };
+    (await import("node:module")).syncBuiltinESMExports();
+    process.exit(7)`;
+  for (const exit of ["process.exit(7)", "await sleep(200); process.exit(7)", withoutDevNull]) {
     const script = `
       import { setTimeout as sleep } from "node:timers/promises";
       import { openEnvironment } from ${from("lmdb-env")};
@@ -86,7 +91,7 @@ test("writeTransaction: the process exits half-way → it does not hang, and not
     const options = { timeout: 120_000, killSignal: "SIGKILL" } as const;
     await assert.rejects(promisify(execFile)(process.execPath, parts, options), {
       code: 7,
-      stderr: "",
+      stderr: exit === withoutDevNull ? /^(?![^]*EMFILE)/ : "",
     });
     assert.equal(get("key", "a"), undefined);
   }

@@ -173,19 +173,26 @@ function abortAll(): void {
   withoutStderr(() => running.forEach((transaction) => transaction.abortAndWait()));
 }
 
+/** Calls `run` in any case, with stderr visible if it cannot be hidden. */
 function withoutStderr(run: () => void): void {
   const libc = bindNative({ dup: "int dup(int)", dup2: "int dup2(int, int)" })?.functions;
-  const saved = Number(libc?.dup(2) ?? -1);
-  if (libc === undefined || saved < 0) return run();
-  const sink = openSync("/dev/null", "w");
-  libc.dup2(sink, 2);
+  if (libc === undefined) return run();
+  let sink: number;
   try {
-    run();
-  } finally {
-    libc.dup2(saved, 2);
-    closeSync(sink);
-    closeSync(saved);
+    sink = openSync("/dev/null", "w");
+  } catch {
+    // There is no /dev, or no free descriptor. That costs only a needless message.
+    return run();
   }
+  using stack = new DisposableStack();
+  stack.adopt(sink, closeSync);
+  const saved = Number(libc.dup(2));
+  if (saved >= 0) {
+    stack.adopt(saved, closeSync);
+    stack.defer(() => void libc.dup2(saved, 2));
+    libc.dup2(sink, 2);
+  }
+  run();
 }
 
 class Transaction {
