@@ -75,6 +75,11 @@ export class Leadership {
   async resign(options?: WaitOptions): Promise<ResponseHeader> {
     return await this.#contender.release(readWaitOptions(options, "leadership.resign"));
   }
+
+  /** Steps down at the end of an `await using` block. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.resign();
+  }
 }
 
 limitArguments("leadership", Leadership.prototype);

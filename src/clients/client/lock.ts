@@ -90,6 +90,11 @@ export class Lock {
   async unlock(options?: WaitOptions): Promise<ResponseHeader> {
     return await this.#contender.release(readWaitOptions(options, "lock.unlock"), this.#endTurn);
   }
+
+  /** Releases the lock at the end of an `await using` block. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.unlock();
+  }
 }
 
 limitArguments("lock", Lock.prototype);

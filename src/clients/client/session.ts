@@ -105,6 +105,13 @@ export class Session {
     });
   }
 
+  /** Revokes the lease, if it still exists, at the end of an `await using` block. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close().catch((error: unknown) => {
+      if (!isRefusal(error, "LeaseNotFound")) throw error;
+    });
+  }
+
   /** @internal Whether the lock with this key is held or awaited through this session. */
   isTaken(key: Buffer): boolean {
     return this.#turns.has(key.toString("latin1"));

@@ -141,6 +141,8 @@ export interface Watch extends AsyncIterableIterator<WatchBatch> {
   readonly isStale: boolean;
   /** Ends the watch, and any loop over it, without an error. */
   cancel(): void;
+  /** Cancels the watch at the end of a `using` block. */
+  [Symbol.dispose](): void;
 }
 
 /** What a subscription needs from the shared stream. */
@@ -442,6 +444,10 @@ export class Subscription implements Watch {
   cancel(): void {
     this.#dropQueue();
     this.#finish({ error: undefined });
+  }
+
+  [Symbol.dispose](): void {
+    this.cancel();
   }
 
   return(): Promise<IteratorResult<WatchBatch, undefined>> {

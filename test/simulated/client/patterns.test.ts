@@ -68,3 +68,25 @@ test("register: the key expires, and the older registration writes it first → 
   await rig.pass(2_000);
   assert.deepEqual([await values(), await rig.list("r")], [["new"], settled]);
 });
+
+test("using: the block ends → its watch, lock, leadership and session are given up", async () => {
+  const rig = await Rig.open();
+  const client = rig.connect();
+  const block = async (): Promise<void> => {
+    await using session = await client.session();
+    await using closed = await client.session();
+    await closed.close();
+    let next: Promise<unknown>;
+    {
+      await using lock = await client.lock("k/l", session);
+      await using leadership = await client.election("k/e").campaign(session, "v");
+      assert.ok(leadership.revision > lock.revision);
+      using watch = client.watch("other");
+      next = watch.next();
+    }
+    assert.deepEqual(await next, { value: undefined, done: true });
+    assert.equal((await client.kv.get("k/", { prefix: true })).count, 0);
+  };
+  await rig.end(block());
+  assert.deepEqual((await rig.end(client.lease.leases())).leases, []);
+});
