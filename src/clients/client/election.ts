@@ -148,12 +148,24 @@ export class Election {
    * then repeat. `timeoutMs` limits the wait for the first leader.
    */
   observe(options?: WaitOptions): AsyncGenerator<KeyValue, void, void> {
-    return this.#observe(readWaitOptions(options, "election.observe"));
+    const left = new AbortController();
+    const leaders = this.#observe(readWaitOptions(options, "election.observe"), left.signal);
+    // A generator queues `return` behind a pending `next`, which may wait forever.
+    const finish = leaders.return.bind(leaders);
+    leaders.return = (value) => {
+      left.abort(FINISHED);
+      return finish(value);
+    };
+    return leaders;
   }
 
-  async *#observe({ signal, timeoutMs }: WaitOptions): AsyncGenerator<KeyValue, void, void> {
+  async *#observe(
+    { signal, timeoutMs }: WaitOptions,
+    left: AbortSignal,
+  ): AsyncGenerator<KeyValue, void, void> {
     const { core } = this.#client;
     const scope = scopeOf(core, signal);
+    left.addEventListener("abort", () => scope.abort(FINISHED));
     const timer = abortAfter(core, scope, timeoutMs, `a leader of "${String(this.#name)}"`);
     try {
       for await (const leader of this.#leaders(scope.signal)) {
@@ -162,6 +174,7 @@ export class Election {
         yield leader;
       }
     } catch (error) {
+      if (left.aborted) return;
       await rejectWithCaller(scope.signal.aborted ? scope.signal.reason : error);
     } finally {
       timer?.cancel();

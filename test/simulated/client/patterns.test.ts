@@ -90,3 +90,12 @@ test("using: the block ends → its watch, lock, leadership and session are give
   await rig.end(block());
   assert.deepEqual((await rig.end(client.lease.leases())).leases, []);
 });
+
+test("observe: return while next is pending → both end", async () => {
+  const rig = await Rig.open();
+  const leaders = rig.connect().election("e").observe();
+  const next = leaders.next();
+  await rig.settle();
+  const done = { value: undefined, done: true };
+  assert.deepEqual(await rig.end(Promise.all([next, leaders.return()])), [done, done]);
+});
