@@ -28,6 +28,7 @@ test("startMember: an option or flag that would have no effect → refused befor
     [{ listenClientUrls: "http://127.0.0.1:0" }, /must be an array/],
     [{ logger: console }, /isEnabled/],
     [{ flags: ["--name=a"] }, /plain object/],
+    [{ flags: { "--name": "a" } }, /write "--name" without leading dashes/],
     [{ flags: { name: null } }, /invalid value/],
     [{ flags: { "data-dir": "other" } }, /dataDirectory is given too/],
     [{ flags: { "log-level": "debug" } }, /logger option/],

@@ -114,6 +114,8 @@ function settingsOf(options: StartMemberOptions): Settings {
   const settings: Settings = new Map();
   for (const [name, value] of Object.entries(options.flags ?? {})) {
     if (value === undefined) continue;
+    if (name.startsWith("-"))
+      throw new ConfigError(`flags: write "${name}" without leading dashes`);
     const named = FLAG_BY_NAME.get(name);
     if (named === undefined) throw new ConfigError(`flags: --${name} is not a known flag`);
     const flag = FLAG_BY_NAME.get(named.replacedBy ?? name) as Flag;
