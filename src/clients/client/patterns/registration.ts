@@ -16,7 +16,10 @@ import { type PatternContext, scopeOf, watchAfter, within } from "./context.ts";
 
 /** Options of {@link Client.register}. */
 export interface RegisterOptions {
-  /** Closes the registration. Before the key is written, it fails the call. */
+  /**
+   * Closes the registration whenever it is aborted, so `AbortSignal.timeout` would delete the key
+   * later: use `timeoutMs` instead. Before the key is written, it fails the call.
+   */
   readonly signal?: AbortSignal | undefined;
   /** Limits the wait until the key is first written. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined;
