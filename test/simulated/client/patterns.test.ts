@@ -99,3 +99,13 @@ test("observe: return while next is pending → both end", async () => {
   const done = { value: undefined, done: true };
   assert.deepEqual(await rig.end(Promise.all([next, leaders.return()])), [done, done]);
 });
+
+test("register: its key is deleted → onError is called, and the key returns", async () => {
+  const rig = await Rig.open();
+  const errors: unknown[] = [];
+  await rig.end(rig.connect().register("r", "v", { onError: (error) => errors.push(error) }));
+  await rig.end(rig.admin.kv.delete("r"));
+  await rig.pass(2_000);
+  assert.deepEqual(errors.map(String), ['Error: "r" was deleted; writing it again']);
+  assert.equal((await rig.list("r")).length, 1);
+});

@@ -25,7 +25,10 @@ export interface RegisterOptions {
   readonly timeoutMs?: number | undefined;
   /** How long the key outlasts a process that has died or is cut off. Default 15. */
   readonly ttlSeconds?: number | undefined;
-  /** Called when the key may be gone, and after each failed attempt to write it again. */
+  /**
+   * Called when the key may be gone, and after each failed attempt to write it again. What it
+   * throws is an uncaught exception, as in an event listener.
+   */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
@@ -189,8 +192,11 @@ export class Registration {
     const cancel = (): void => watch.cancel();
     onAbort(lost, cancel);
     try {
-      await watch.next();
+      const { value } = await watch.next();
       lost.throwIfAborted();
+      if (this.#isRegistered && value?.events[0]?.type === "delete") {
+        this.#report(new Error(`"${String(this.#key)}" was deleted; writing it again`));
+      }
     } finally {
       offAbort(lost, cancel);
       cancel();
