@@ -46,9 +46,9 @@ export async function findEtcdStore(
 }
 
 /**
- * Keeps the file at `member/snap/db` under another name, unless it is the store itself. Call it at a
- * start, before `linkStore`: the file may be a backup that was put there, or all that is left of a
- * lost store. Returns that name.
+ * Keeps the file at `member/snap/db` under another name, unless it is the store itself. Call it at
+ * a start, before `linkStore`: the file may be a backup that was put there, or all that is left of
+ * a lost store. Returns that name.
  */
 export async function keepOtherStore(disk: Disk, root: string): Promise<string | undefined> {
   const { store, etcdStore: path, snapshots } = pathsOf(root);
