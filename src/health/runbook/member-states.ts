@@ -274,7 +274,8 @@ export const MEMBER_STATES = {
       error(
         `it has lost its data and cannot rejoin, because ${noLeaderText(facts)}`,
         "the cluster may be unavailable, and another member may hold the only copy of the data",
-        `start any stopped members; if they are lost too, ${DISASTER} that has data, which ` +
+        "if its volume is not mounted, stop it, mount the volume and start it; otherwise " +
+          `start any stopped members; if they are lost too, ${DISASTER} that has data, which ` +
           "discards the writes that no running member has",
       ),
   ),
