@@ -315,11 +315,12 @@ export const MEMBER_STATES = {
     { explains: ["outage"] },
     ({ missing }: Facts<{ missing: readonly string[] }>) =>
       warning(
-        `it has no data, and creates no cluster until ${list(missing)} responds, which may have ` +
-          "the data of an existing one",
+        `it has no data, and creates no cluster until ${list(missing)} responds as its member; ` +
+          "that host may have the data of an existing one",
         "the cluster does not serve",
-        "start every member of --initial-cluster. If this member had data, stop it and mount " +
-          "its volume. To create a cluster without those hosts, take them out of " +
+        "start every member, all with the same --initial-cluster and --initial-cluster-token, " +
+          "and with peer certificates that the others accept. If this member had data, stop it " +
+          "and mount its volume. To create a cluster without those hosts, take them out of " +
           "--initial-cluster on all members, and start these with empty data directories",
       ),
   ),
