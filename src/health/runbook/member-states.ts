@@ -335,8 +335,9 @@ export const MEMBER_STATES = {
         "its data directory is a copy, so it does not vote until it is confirmed current by " +
           (list(missing) || "its peers"),
         "the cluster may be unable to elect a leader",
-        `start those members; if they are lost, and ${name} has not run since the copy was ` +
-          `made, delete ${path} and restart ${name}. An older copy can lose acknowledged writes`,
+        "start those members; if they are lost, and the original directory has not been used " +
+          `since the copy was made, delete ${path} and restart ${name}. An older copy can lose ` +
+          "acknowledged writes",
       ),
   ),
   /**
