@@ -71,11 +71,11 @@ export async function checkAddress(
       throw new DataDirectoryError(
         `${paths.root} holds the data of member ${id}, which last ran at ` +
           `${last.peerUrls.join()}, and no member lists it at ${peerUrls.join()}, so this may ` +
-          "be a copy. If only --initial-advertise-peer-urls has changed, set it back. If the " +
-          "member has moved, " +
-          `run \`etcdctl member update ${id} --peer-urls=${peerUrls.join()}\`, or ` +
-          `delete ${paths.address} if the cluster has no quorum without it. To run a copy of ` +
-          "the cluster, restore a snapshot of it",
+          "be a copy. To run a copy of the cluster, restore a snapshot of it. If only " +
+          "--initial-advertise-peer-urls has changed, set it back. If the member itself has " +
+          `moved, run \`etcdctl member update ${id} --peer-urls=${peerUrls.join()}\`, or ` +
+          `delete ${paths.address} if the cluster has no quorum without it. If a majority has ` +
+          "moved, see docs/operating/quorum-loss.md",
       );
     }
     isUnconfirmed = move === "unconfirmed";
