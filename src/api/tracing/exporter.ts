@@ -1,6 +1,7 @@
 /** Opens the OTLP exporter. It honors the same OTEL_EXPORTER_OTLP_* variables as etcd. */
 import { errorText } from "#base";
-import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
+import { type ChannelCredentials, credentials, Metadata } from "@grpc/grpc-js";
+import { parseKeyPairsIntoRecord } from "@opentelemetry/core";
 import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-grpc";
 
 /** The timeout for exporting a batch. A batch that times out is dropped. */
@@ -15,14 +16,18 @@ export class ExporterSettingError extends Error {}
 /** Creates the exporter, which connects when it first has spans. Throws ExporterSettingError. */
 export function openExporter(address: string, read: ReadFile): OTLPTraceExporter {
   const options = { url: address, credentials: credentialsOf(read), timeoutMillis: EXPORT_MS_MAX };
+  for (const name of [`${PREFIX}HEADERS`, `${PREFIX}TRACES_HEADERS`]) checkHeaders(name);
+  return new OTLPTraceExporter(options);
+}
+
+/** The exporter would leave out a header that gRPC does not allow, and say nothing. */
+function checkHeaders(variable: string): void {
+  const headers = Object.entries(parseKeyPairsIntoRecord(process.env[variable]));
   try {
-    return new OTLPTraceExporter(options);
-  } catch (error) {
-    // Replace an error about headers: grpc-js quotes the header, which may be a secret.
-    if (!/metadata|-bin/i.test(errorText(error))) throw error;
-    throw new ExporterSettingError(
-      `${PREFIX}HEADERS or ${PREFIX}TRACES_HEADERS has a name or value that gRPC does not allow`,
-    );
+    for (const [name, value] of headers) new Metadata().set(name, value);
+  } catch {
+    // The error of grpc-js quotes the header, which may be a secret.
+    throw new ExporterSettingError(`${variable} has a name or value that gRPC does not allow`);
   }
 }
 
