@@ -184,15 +184,17 @@ function withoutStderr(run: () => void): void {
     // There is no /dev, or no free descriptor. That costs only a needless message.
     return run();
   }
-  using stack = new DisposableStack();
-  stack.adopt(sink, closeSync);
   const saved = Number(libc.dup(2));
-  if (saved >= 0) {
-    stack.adopt(saved, closeSync);
-    stack.defer(() => void libc.dup2(saved, 2));
-    libc.dup2(sink, 2);
+  if (saved >= 0) libc.dup2(sink, 2);
+  closeSync(sink);
+  try {
+    run();
+  } finally {
+    if (saved >= 0) {
+      libc.dup2(saved, 2);
+      closeSync(saved);
+    }
   }
-  run();
 }
 
 class Transaction {
