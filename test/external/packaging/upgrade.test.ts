@@ -10,7 +10,7 @@ import {
   ROOT,
   temporaryDirectory,
 } from "../../support/harness/process.ts";
-import { PREVIOUS, RELEASES } from "../../support/harness/release.ts";
+import { buildDirectoryOf, PREVIOUS, RELEASES } from "../../support/harness/release.ts";
 import { Machine } from "./machine.ts";
 import { buildRelease, commandsOf, START_PAGE } from "./manual.ts";
 import { must, skipWithout } from "./root-file-system.ts";
@@ -35,7 +35,7 @@ let packages: Promise<string> | undefined;
 /** Returns a directory with old.deb and new.deb. */
 async function buildPackages(): Promise<string> {
   const directory = temporaryDirectory("packages");
-  const old = join(ROOT, ".cache", "releases", `${OLD_COMMIT}-package`);
+  const old = buildDirectoryOf(PREVIOUS, "package");
   if (!existsSync(join(old, "release", "SHA256SUMS"))) {
     const script = `rm -rf "$1"; git clone --quiet "$0" "$1"; cd "$1"; git checkout --quiet $2
       npm run package -- --arch x64 --format deb`;

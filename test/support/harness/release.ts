@@ -2,6 +2,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { homedir } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "./process.ts";
 
@@ -65,4 +66,10 @@ export function sourcesOf(release: Release): string {
 export function releasedFile(release: Release, path: string): string {
   const options = { cwd: ROOT, encoding: "utf8" } as const;
   return execFileSync("git", ["show", `${RELEASES[release]}:${path}`], options);
+}
+
+/** A place to build a release. In the checkout, its compiler would find our packages' types. */
+export function buildDirectoryOf(release: Release, purpose: string): string {
+  const cache = process.env.XDG_CACHE_HOME || join(homedir(), ".cache");
+  return join(cache, "holdfast", "releases", `${RELEASES[release]}-${purpose}`);
 }
