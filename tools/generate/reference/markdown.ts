@@ -36,3 +36,9 @@ export function sentence(text: string): string {
 export function codeBlock(language: string, code: string): string {
   return code === "" ? "" : `\`\`\`${language}\n${code}\n\`\`\``;
 }
+
+export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
+  const line = (cells: readonly string[]): string =>
+    `| ${cells.map((cell) => cell.replaceAll("\n", " ").replaceAll("|", "\\|")).join(" | ")} |`;
+  return [line(header), `|${"---|".repeat(header.length)}`, ...rows.map(line)].join("\n");
+}

@@ -28,7 +28,7 @@ export interface FlagSpec {
   readonly path?: "input" | "store" | "output";
   /** The default value, as typed on a command line. Omit it for an empty string or list. */
   readonly default?: string;
-  /** Full sentences, shown by --help and in docs/reference/flags.md. */
+  /** Full sentences, shown by --help, and in docs/reference/flags.md unless etcd's is the same. */
   readonly help: string;
   /** The field of the member's settings that receives the value. */
   readonly setting?: keyof MemberSettings;
