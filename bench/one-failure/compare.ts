@@ -1,4 +1,18 @@
-/** Crosses faults with the ways in which clients connect. Exits with 1 if etcd does better. */
+/**
+ * Crosses faults with the ways in which clients connect. Exits with 1 if etcd does better.
+ *
+ * The client sends 25 requests a second with a deadline of 5 s, and watches a busy key, a quiet one
+ * and one whose last event has been compacted. It keeps a lease and a lock with a TTL of 8 s, and
+ * waits for another lock. The store is compacted every 2.5 s.
+ *
+ * Its endpoints are `one` (the failing member), `other` (a healthy follower), `all`, or `service`
+ * (a TCP proxy that follows /readyz). `go-grpc`, `grpcio` and `gateway` are bare clients that only
+ * reopen streams and log in again. With `expired`, tokens expire after 4 idle seconds.
+ *
+ * Holdfast's figures may exceed those of etcd by a quarter, plus a margin: 10 failed requests and 3
+ * s of watch silence during the fault, and 2 failed requests and 50 ms of median latency afterward.
+ * A row that misses this is repeated, and two of three attempts decide.
+ */
 import { appendFileSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { errorText } from "#base";

@@ -5,6 +5,10 @@
  * short, as on a local network, nothing else happens. Otherwise every endpoint is probed with the
  * gRPC health check. PING frames would not do: servers drop a client that pings an idle connection,
  * and a member without a leader acknowledges them too.
+ *
+ * Watch and keep-alive streams do not move back when a nearer endpoint recovers. After a
+ * compaction, or with an expired token, a new stream could be refused although the old one still
+ * works.
  */
 import { Code } from "#errors";
 import type { Clock, Timer, Timers } from "#io";

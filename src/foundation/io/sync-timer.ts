@@ -1,6 +1,9 @@
 /**
  * Measures how long fsync calls take, and separates the time spent on the disk from the time spent
- * waiting for a CPU (docs/internals/health.md).
+ * waiting for a CPU.
+ *
+ * Otherwise a starved member would appear to have a slow disk. The correction is not exact: a wait
+ * can overlap the disk's work, and a pause of the whole process is attributed to the disk.
  */
 import { exponentialBounds, Histogram } from "#base";
 import type { Clock } from "./time.ts";

@@ -5,7 +5,7 @@
  * runs late. Then the rate is halved, and it grows again in small steps, as TCP's window does. The
  * pacer acts only when a task reports a step, so it needs no timer of its own.
  *
- * See docs/internals/scheduling.md.
+ * See docs/internals/runtime.md#scheduling.
  */
 import type { Clock, Timer, Timers } from "#io";
 

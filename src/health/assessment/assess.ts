@@ -1,4 +1,13 @@
-/** Turns a cluster report into one row for each member, and findings linked to their causes. */
+/**
+ * Turns a cluster report into one row for each member, and findings linked to their causes.
+ *
+ * One fault shows up differently on each member, and no member sees enough to diagnose it. So the
+ * code that detects a problem only fills in an entry of `runbook`, for its host's report.
+ * `exchange` collects the reports over the peer port, which works without a leader. `health-report`
+ * queries every client URL, because a partition can hide a member from its peers, and `verdict`
+ * merges the responses. This pure function then adds the findings that need several reports.
+ * `holdfast health`, the console, `fleet status` and the metrics all show its result.
+ */
 import type { ZoneTolerance } from "#quorum";
 import { type Finding, findingText, relationsOf } from "#runbook";
 import { alarmFindings, withLargerQuota } from "./alarms.ts";

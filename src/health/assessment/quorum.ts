@@ -1,4 +1,10 @@
-/** Counts the available voters, computes the failure tolerance, and reports quorum problems. */
+/**
+ * Counts the available voters, computes the failure tolerance, and reports quorum problems.
+ *
+ * Wrongly reporting a lost quorum is dangerous, because recovering a cluster that still runs forks
+ * it. A silent voter may only be unreachable, so if the silent voters could form a quorum among
+ * themselves, the finding is `quorum-unknown`. A voter that refuses connections is considered down.
+ */
 import { quorumSize } from "#quorum";
 import { diagnose, type Finding, type Place } from "#runbook";
 import { groupOf, type Host, isSilent } from "./hosts.ts";

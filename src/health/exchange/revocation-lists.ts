@@ -1,4 +1,10 @@
-/** Compares the certificate revocations in the hosts' secret files and CRLs. Pure. */
+/**
+ * Compares the certificate revocations in the hosts' secret files and CRLs. Pure.
+ *
+ * A member with an outdated list would accept a revoked certificate, so each member also enforces
+ * the lists that it last fetched from the other hosts. It shares only its own list and those of
+ * hosts that have left, so a revocation ends once it is removed from every host's file.
+ */
 import { diagnose, type Finding } from "#runbook";
 import { array, count, type Infer, object, string } from "#schema";
 

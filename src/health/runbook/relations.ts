@@ -1,4 +1,8 @@
-/** Cause-and-effect relations between findings, which group symptoms under their root cause. */
+/**
+ * Cause-and-effect relations between findings, which group symptoms under their root cause.
+ *
+ * Kinds have a fixed order, so explanations cannot form a cycle.
+ */
 import type { RunbookRow } from "./row.ts";
 
 /** Kinds of finding, ordered from root cause to symptom. A kind never explains an earlier kind. */

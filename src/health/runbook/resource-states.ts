@@ -66,8 +66,8 @@ function moreDescriptors(place: Place | undefined): string {
 
 export const RESOURCE_STATES = {
   /**
-   * A member cannot serve requests, and [forwards them](docs/internals/failover.md) to the member
-   * in the parameter `to`. The parameter `waitsFor` gives the cause: `disk` or `leader`.
+   * A member cannot serve requests, and [forwards them](docs/internals/replication.md#failover) to
+   * the member in the parameter `to`. The parameter `waitsFor` gives the cause: `disk` or `leader`.
    */
   forwarding: related(
     { kind: "forwarding" },

@@ -7,6 +7,13 @@
  *
  * Bad input from a peer is rejected or reported as Evidence; asserts only guard against our own
  * bugs. "thesis" refers to sections of Ongaro's dissertation.
+ *
+ * It deliberately differs from etcd's in these ways. Even a single voter waits for its term's first
+ * entry before it serves reads, because the commit index is not synced. A follower does not respond
+ * to an append that only raises its commit index. A probe carries little data, so that its repeats
+ * cannot fill a slow link. Votes carry the commit index, so that a membership change spreads
+ * without a leader. A follower answers its own leader's vote request at once, because that leader
+ * has stepped down.
  */
 import { assert, type Prng } from "#base";
 import {

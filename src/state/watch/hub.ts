@@ -4,7 +4,7 @@
  * Every watch has a cursor: the next revision that it needs. A watch is either synced, and gets new
  * changes from `LiveQueue`, or behind, and gets past changes from `Laggards`. Both follow the same
  * cursor, so switching between them neither loses nor repeats an event. See
- * docs/internals/watch-and-lease.md.
+ * docs/internals/replication.md#watches.
  */
 import { assert } from "#base";
 import type { RevisionChanges } from "#mvcc";

@@ -57,7 +57,7 @@ In place of the seed's choice:
                    with slow, hung, full, read-only, gone or wrong, on a leader, follower or standby.
                    fail-input is for files that are read, and fail-output for logs and backups.
 
-docs/internals/testing.md names the tables that say what each does. test/process/lifecycle/bin/ has the commands host
+In test/process/lifecycle/, steps.ts says what each step does, and bin/ has the commands host
 and ca. A seed takes 2 to 10 minutes.
 
   npm run lifecycle -- --seed 100 --minutes 60`;

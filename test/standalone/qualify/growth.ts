@@ -1,4 +1,8 @@
-/** Decides whether a resource grows under a steady load. */
+/**
+ * Decides whether a resource grows under a steady load.
+ *
+ * The check needs a run of at least half an hour, and slower leaks need longer runs.
+ */
 
 export interface Growth {
   /** Medians of the second and the last third of the samples. The first third is the warm-up. */

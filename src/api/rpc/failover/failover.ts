@@ -1,6 +1,6 @@
 /**
  * Serves, forwards, redirects or delays each call, as `routeOf` decides from the member's state
- * (docs/internals/failover.md).
+ * (docs/internals/replication.md#failover).
  */
 import { parseBasicAuth } from "#auth";
 import { assert } from "#base";

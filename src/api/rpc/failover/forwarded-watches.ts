@@ -2,6 +2,9 @@
  * Relays the watches of one client stream to another member, which serves them. Each watch's next
  * revision (its cursor) is tracked here, so that the watches can move to a different member at any
  * time without missing or repeating an event.
+ *
+ * If the serving member has compacted a watch's next revision, the watch waits for its own member
+ * to recover, as it would on etcd.
  */
 import { assert } from "#base";
 import type { ClientCall } from "#grpc";

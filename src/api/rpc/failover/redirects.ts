@@ -8,6 +8,9 @@
  * would in etcd.
  *
  * Invariant: only a call that can never take effect is refused.
+ *
+ * A watch that does not require a leader stays open and silent. The member cannot know whether its
+ * peers have compacted the watch's revision, which would keep the watch from resuming there.
  */
 import { errors } from "#errors";
 import type { CallConnection, ServerCall } from "#grpc";

@@ -1,4 +1,4 @@
-/** Decides where a call is served (docs/internals/failover.md). */
+/** Decides where a call is served (docs/internals/replication.md#failover). */
 import { isStall, type ServingState } from "#member";
 import type { Scope } from "../policy.ts";
 

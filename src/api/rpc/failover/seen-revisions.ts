@@ -1,6 +1,9 @@
 /**
  * The revisions that clients have seen in forwarded responses, which the local store may not have
  * reached. A client is a connection. Its host is its certificate, or else its IP address.
+ *
+ * So that a client never sees the revision go back, serializable reads on its connection wait until
+ * the local store has caught up. Other connections of its host wait only while that is brief.
  */
 import type { ServerCall } from "#grpc";
 import { identityOfPeer } from "#io";

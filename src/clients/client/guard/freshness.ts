@@ -1,6 +1,9 @@
 /**
  * Tracks a guard's reads, to compute how old the values that it has read may be. When they are too
  * old to use, it also works out the likely cause.
+ *
+ * A read's age is measured from when it was sent, on a clock that keeps running during suspend. A
+ * late response therefore cannot look fresh, and hosts never compare their wall clocks.
  */
 import { type ClusterResetError, ResetDetector } from "../cluster-reset.ts";
 import { sameValues } from "./conditions.ts";

@@ -1,4 +1,10 @@
-/** Compares the files in a backup location with the member's own log. */
+/**
+ * Compares the files in a backup location with the member's own log.
+ *
+ * A clone has its original's IDs, and a clone of a running machine even has its memory, so no
+ * writer ID could tell their files apart. Two writers can pass this check at the same moment, so a
+ * restore also compares files that overlap.
+ */
 import { endOf, newestFileOf, type SegmentFile } from "../location/chain.ts";
 import type { MemberChain } from "./timeline.ts";
 import type { Match } from "./timeline-choice.ts";

@@ -3,7 +3,7 @@
  * Every call is one round trip through the thread pool. So is a durable write: it uses a second
  * descriptor opened with O_DSYNC, which writes and syncs in one system call. For 512 B writes to a
  * preallocated file, this measured 0.14 to 0.16 ms, against 0.15 to 0.23 ms for a write followed by
- * fdatasync (docs/internals/transport.md).
+ * fdatasync.
  * Systems other than Linux use write and fdatasync. They cannot reopen a renamed file, and on macOS
  * only Node's fdatasync flushes the drive's cache; O_DSYNC does not.
  */

@@ -1,6 +1,13 @@
 /**
  * Derives the keys of the two CAs from a cluster secret. Every host, of every release, must get the
- * same keys, so nothing here may ever change (docs/internals/cluster-secret.md).
+ * same keys, so nothing here may ever change.
+ *
+ * Each host signs its own certificates. That needs no protocol, leader or stored state, so TLS
+ * works before the cluster exists and after any disaster. The price is that anyone who has the
+ * secret can issue any certificate.
+ *
+ * Format: every value is HKDF-SHA256 of the secret with SALT, and with `id`, `client ca` or `peer
+ * ca` as the info. derivation.test.ts has test vectors.
  */
 import { createECDH, createPrivateKey, hkdfSync, type KeyObject } from "node:crypto";
 

@@ -2,6 +2,9 @@
  * The TLS credentials that one port derives from the cluster secret: a certificate that is renewed
  * in memory, and the trusted CAs. Also checks the remote side's certificate, for as long as its
  * connection is open.
+ *
+ * Peers do not check each other's names or addresses. Any holder of the secret can issue any name,
+ * so the check would prove nothing, and NAT and DNS aliases need no configuration.
  */
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";

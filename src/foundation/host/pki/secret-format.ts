@@ -1,4 +1,9 @@
-/** Parses and formats the cluster secret file (docs/reference/formats.md#cluster-secret-file). */
+/**
+ * Parses and formats the cluster secret file (docs/reference/formats.md#cluster-secret-file).
+ *
+ * Revocations are kept in this file, not in the store, so that they apply on standbys and without a
+ * quorum, and survive a restore.
+ */
 import { createHash, randomBytes, X509Certificate } from "node:crypto";
 import { HostError } from "../system/host-error.ts";
 import { SECRET_BYTES, secretIdOf } from "./derivation.ts";

@@ -6,6 +6,9 @@
  * handshakes, and reloaded if one has changed (TL-01, TL-02). Files that do not match, as in the
  * middle of a rotation, are reported once and leave the last good ones in use. With a cluster
  * secret, the certificates come from `PortCredentials` instead of files.
+ *
+ * Revoked certificates are matched by serial number, as in etcd. OpenSSL's own CRL check would need
+ * a list for every CA in the chain, and would lock everyone out when a list expires.
  */
 import { constants, X509Certificate } from "node:crypto";
 import { readFile, stat } from "node:fs/promises";

@@ -1,6 +1,10 @@
 /**
  * Detects that the store has lost data, for example because it was wiped or restored from a
  * snapshot. It compares the store with the agent's cached copy of the subnet keys.
+ *
+ * No single sign reveals both a wipe and a restore, on both etcd and Holdfast. So it looks at the
+ * epoch key and the incarnation, and for a revision that went backward or a lease that is missing
+ * from the store's history.
  */
 import type { Store, SubnetTable } from "#subnet-store";
 import type { Cache } from "./state.ts";

@@ -1,6 +1,9 @@
 /**
  * Computes the devices, routes and neighbor entries that the kernel should have, given the network
  * configuration and the hosts' subnet leases. Does no I/O.
+ *
+ * Each change follows from the difference between the leases and the kernel's actual state, so
+ * starting, taking over from flanneld and repairing are the same code.
  */
 import {
   type Cidr,

@@ -1,5 +1,9 @@
 /**
  * Replays the WAL entries that etcd has already applied, and compares the result with etcd's store.
+ *
+ * etcd's own releases apply a few entries differently, such as a nested transaction from a user
+ * without permission. If the results differ only after such an entry, the replay starts again after
+ * the last of them. The remaining time of leases is never compared.
  */
 import type { DataDirectory, EtcdState, Replay } from "#datadir";
 import { etcdEntries, readEtcdLog } from "#wal";

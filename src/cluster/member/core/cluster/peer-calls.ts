@@ -1,4 +1,4 @@
-/** Connections over which members serve each other's clients (docs/internals/failover.md). */
+/** Connections over which members serve each other's clients (docs/internals/replication.md). */
 import type { Connection } from "#io";
 import { isWithout, parseLineage } from "#lineage";
 import type { PeerCaller, PeerNetwork } from "#peer-api";

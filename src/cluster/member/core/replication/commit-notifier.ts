@@ -2,6 +2,9 @@
  * Decides when the leader sends its commit index to followers. Normally it first responds to its
  * own clients. It sends the index at once if a follower's client is waiting. For a configuration
  * change, it waits until the commit index is durable.
+ *
+ * The index goes to all followers together. Sending it first to the follower that forwarded the
+ * write helps only where members share cores, and delays the other followers' watches.
  */
 import type { RawNode } from "#raft";
 import type { Timers } from "#io";

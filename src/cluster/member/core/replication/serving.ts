@@ -1,5 +1,6 @@
 /**
- * Tracks whether this member can serve requests that need the cluster (docs/internals/failover.md).
+ * Tracks whether this member can serve requests that need the cluster
+ * (docs/internals/replication.md#failover).
  * Request admission, health probes, health reports and the fleet all read this one state.
  */
 import { type EtcdError, errors } from "#errors";

@@ -2,6 +2,10 @@
  * The leader's duties for leases: it revokes expired leases, replicates their remaining TTLs, and
  * answers renewals. Revocations and TTL checkpoints are only proposed here, and take effect when
  * their log entries are applied.
+ *
+ * Checkpoints are written in a form that etcd skips, and `snapshot save` omits them, because etcd
+ * would renew a lease only to its checkpointed time. Backups and exports keep them, in a field that
+ * etcd skips, because the state digest of later entries depends on them.
  */
 import type { Machine } from "#apply";
 import { ANONYMOUS, type AuthReader, type Caller, ROOT } from "#auth";
