@@ -198,6 +198,10 @@ export class Client {
    * Writes a key that exists while this process lives, and resolves once it is written. The client
    * writes it again after an outage, a lost lease, a deletion or a restore. A later registration of
    * the same key takes it over, and this one then waits until that one ends.
+   *
+   * A registration recognizes only the one that held the key when it began. If the key is deleted
+   * or expires, and any other writes it first, that one keeps it. The displaced registration
+   * reports that to `onError`, and its `isRegistered` is false.
    */
   async register(key: Bytes, value: Bytes, options?: RegisterOptions): Promise<Registration> {
     return await Registration.open(
@@ -268,7 +272,9 @@ export class Client {
    *
    * Rejects if `work` throws, or if the wait exceeds `timeoutMs`. Without that option, it rejects
    * if the cluster is unreachable for the client's `timeoutMs`. Rejects with {@link LockLostError}
-   * if the lock was lost before `work` returned.
+   * if the lock was lost before `work` returned. To be sure, it reads the lock's key once more. If
+   * that read fails or takes over 2 seconds, it relies on the unexpired lease, and so can miss that
+   * someone deleted the key or revoked the lease.
    */
   async withLock<T>(
     name: Bytes,

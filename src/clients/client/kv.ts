@@ -132,6 +132,9 @@ export class Kv {
    *
    * Rejects with {@link OutcomeUnknownError} if the write may have been applied. After any other
    * error, nothing was written.
+   *
+   * A change is detected by the key's revision. A restore that does not bump the revision reuses
+   * revisions, so an update that runs during such a restore can overwrite a later write.
    */
   update(
     key: Bytes,

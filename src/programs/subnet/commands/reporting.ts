@@ -47,7 +47,7 @@ function metrics(status: Status): Reply {
     gauge("holdfast_subnet_leases", "Valid leases in the store.", () => status.leaseCount),
     {
       name: "holdfast_subnet_probes_total",
-      help: "Overlay probes of other hosts, by result.",
+      help: "Overlay probes, by result: ok, lost, or too-large if only small packets pass.",
       type: "counter",
       samples: () =>
         Object.entries(status.probeCounts ?? {}).map(([result, value]) => ({
