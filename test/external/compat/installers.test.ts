@@ -1,4 +1,14 @@
-/** What installers and start scripts rely on (docs/operating/install.md). etcd passes too. */
+/**
+ * What installers and start scripts rely on (docs/operating/install.md). etcd passes too.
+ *
+ * The installers themselves were tried separately:
+ * - kubespray 46dbdd39: the roles `etcd` and `recover_control_plane/etcd`, with TLS.
+ * - etcd-manager ad35ed66: some integration tests, with local storage and longer time limits.
+ * - Bitnami, without TLS: the scripts for 3.5 of May 2022, with a root password, and of those for
+ *   3.6 only the check of a restarted member's log.
+ * - Autobase d10e6755: the role `etcd`, with TLS.
+ * - Debian 12's unit, without TLS.
+ */
 import assert from "node:assert/strict";
 import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";

@@ -84,8 +84,8 @@ export async function setReplicas(site: Site, count: number): Promise<void> {
 /** The host is empty, and already in `site.replicas`. */
 export async function joinAsReplica(site: Site, host: number): Promise<void> {
   if (has(site, "fleet")) return await site.start([host]);
-  const own = { r1: `h${host}`, "http://10.0.0.4:2380": site.url(host, 2380) };
-  await site.retry(command("sites.md: Add a replica", "member add", own), NOT_YET);
+  const own = { m4: `h${host}`, "http://10.0.0.4:2380": site.url(host, 2380) };
+  await site.retry(command("cluster.md: Add a member", "member add", own), NOT_YET);
   await site.start([host], EXISTING);
 }
 
@@ -192,7 +192,7 @@ async function exportReplica(site: Site, host: number): Promise<void> {
 }
 
 async function rehearse(site: Site, host: number): Promise<void> {
-  const rehearsal = command("migration.md: Rehearse first", "rehearse", {
+  const rehearsal = command("migration.md: Rehearse a migration", "rehearse", {
     "/var/lib/etcd": "disk/data",
     "--config-file /etc/etcd/etcd.yml": "$(sed 's|.*[.]/program ||' command)",
   });
