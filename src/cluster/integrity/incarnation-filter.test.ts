@@ -44,22 +44,6 @@ test("IncarnationFilter: a peer is rejected for as long as its messages carry an
   assert.deepEqual(filter.others, []);
 });
 
-test("IncarnationFilter: a member that an operator moves takes only the chosen incarnation's messages", () => {
-  const filter = new IncarnationFilter({ own: () => undefined, chosen: OLD, unapplied: [] });
-  for (const type of [HELLO, VOTE, HEARTBEAT, APP]) {
-    assert.equal(filter.takes(message(type, member(NEW))), false);
-  }
-  assert.equal(filter.takes(message(HEARTBEAT, member(undefined, [proposal(NEW)]))), false);
-  assert.equal(filter.takes(message(HEARTBEAT, member(undefined, [proposal(OLD)]))), true);
-  assert.equal(filter.takes(message(HELLO, member())), true);
-  assert.equal(filter.takes(message(HEARTBEAT, member(OLD))), true);
-  assert.deepEqual(
-    [OLD, NEW, undefined].map((one) => filter.mayJoin(one)),
-    [true, false, false],
-  );
-  assert.equal(member().filter.mayJoin(NEW), true);
-});
-
 test("IncarnationFilter: a peer may be foreign until this member has logged or applied its incarnation", () => {
   const mayBeForeign = ({ filter }: ReturnType<typeof member>, sender = member(OLD)) => {
     filter.takes(message(HELLO, sender));

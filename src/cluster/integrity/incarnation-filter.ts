@@ -57,22 +57,18 @@ export interface IncarnationFilterOptions {
    * applied.
    */
   readonly own: () => string | undefined;
-  /** The only incarnation that this member may join, if an operator has chosen one. */
-  readonly chosen?: string | undefined;
   /** The log entries that were not yet applied at startup. */
   readonly unapplied: readonly Entry[];
 }
 
 export class IncarnationFilter {
   readonly #own: () => string | undefined;
-  readonly #chosen: string | undefined;
   readonly #claims = new Map<bigint, string>();
   #proposed: string[] = [];
   #ownClaim: string | undefined;
 
-  constructor({ own, chosen, unapplied }: IncarnationFilterOptions) {
+  constructor({ own, unapplied }: IncarnationFilterOptions) {
     this.#own = own;
-    this.#chosen = chosen;
     if (own() === undefined) this.#scan(unapplied);
   }
 
@@ -98,16 +94,6 @@ export class IncarnationFilter {
   #known(): readonly string[] {
     const own = this.#own();
     return own === undefined ? this.#proposed : [own];
-  }
-
-  /** The incarnation that an operator has chosen, until this member has applied it. */
-  get awaited(): string | undefined {
-    return this.#own() === undefined ? this.#chosen : undefined;
-  }
-
-  /** Whether this member may join `incarnation`. Only an operator's choice restricts that. */
-  mayJoin(incarnation: string | undefined): boolean {
-    return (this.awaited ?? incarnation) === incarnation;
   }
 
   /** The peers that have applied a cluster incarnation ID that this member has not applied. */
@@ -139,7 +125,6 @@ export class IncarnationFilter {
     const claim = message.incarnation ?? this.#claims.get(from);
     const own = this.#appliedClaim();
     if (own === undefined) {
-      if (this.#chosen !== undefined && !isOf(APPLIED + this.#chosen, type, claim)) return false;
       if (type === APP) this.#learnProposals(message, claim);
       const theirs = FORWARDED.has(type) ? appliedIn(claim) : undefined;
       return theirs === undefined || this.#proposed.includes(theirs);

@@ -144,8 +144,6 @@ export class RollbackDetector {
    */
   readonly #heard = new Map<bigint, Heard>();
   #isQuarantined = false;
-  /** The commit index when this member last learned that an operator had accepted a data loss. */
-  #acceptedAtCommit: number | undefined;
   #ticks = 0;
   #nowMs: number;
 
@@ -154,8 +152,6 @@ export class RollbackDetector {
     this.#nowMs = options.nowMs;
     this.#votes = new VoteGuard(options);
     this.watermarks = new Watermarks(options.watermarks);
-    const { epoch, base } = options.bootEpoch;
-    if (base === epoch) this.#acceptedAtCommit = options.view().committed;
     this.#bootEpochNote = encodePeerNote({
       bootEpoch: options.bootEpoch,
       watermarks: [],
@@ -165,15 +161,6 @@ export class RollbackDetector {
 
   get isQuarantined(): boolean {
     return this.#isQuarantined;
-  }
-
-  /**
-   * Whether an operator has accepted the loss of writes, here or on a peer, and this member has
-   * committed nothing since. If so, a conflict with the leader's log is an expected result of that
-   * decision.
-   */
-  get isLossAccepted(): boolean {
-    return this.#acceptedAtCommit === this.#options.view().committed;
   }
 
   /**
@@ -344,7 +331,6 @@ export class RollbackDetector {
     const { id: self, onNewBootEpoch, isRemoved, mayBeForeign } = this.#options;
     const { from } = message;
     const before = this.watermarks.of(from).epoch;
-    const { acceptedLosses } = this.watermarks;
     const comparison = this.watermarks.observeEpoch(from, note.bootEpoch);
     if (comparison === "new") {
       this.#ackNote = undefined;
@@ -360,9 +346,6 @@ export class RollbackDetector {
     for (const row of note.epochs) {
       if (row.id === self || isRemoved(row.id)) continue;
       if (this.watermarks.raise(row)) this.#epochRaised(row.id);
-    }
-    if (this.watermarks.acceptedLosses > acceptedLosses) {
-      this.#acceptedAtCommit = this.#options.view().committed;
     }
     if (note.watermarks.length === 0 && comparison !== "stale" && this.#holdfastPeers.has(from)) {
       const { epochsVersion } = this.watermarks;
@@ -439,7 +422,7 @@ export class RollbackDetector {
     if (this.#isQuarantined) return;
     const isEager = this.#ticks <= HANDSHAKES_EAGER || this.#ticks % HANDSHAKE_TICKS === 0;
     // Include peers that have contacted us, since a joining member has no member list yet.
-    const ids = new Set([...this.#holdfastPeers, ...this.#votes.survivors]);
+    const ids = new Set(this.#holdfastPeers);
     if (isEager) for (const { id } of this.#options.others()) ids.add(id);
     // A peer's lists of voters may have changed since its response, as when it replayed its log.
     const isRepeated =

@@ -45,13 +45,6 @@ export interface VoteGuardOptions {
   readonly listedVoters?: readonly bigint[];
 }
 
-/**
- * After an accepted data loss, a member with an empty log votes only for the most up-to-date voter
- * that still has data. This restriction ends after this many ticks, because that voter may be
- * unable to campaign.
- */
-const SURVIVOR_TICKS = 200;
-
 /** The term of the entries that a bootstrap writes. Every leader has a later term. */
 const BOOTSTRAP_TERM = 1;
 
@@ -70,7 +63,6 @@ export class VoteGuard {
   readonly #compared = new Map<bigint, Compared>();
   /** The etcd members, which make no handshake, that have campaigned with a bootstrap's log. */
   readonly #emptyEtcds = new Set<bigint>();
-  #ticks = 0;
   #nowMs: number;
   #isVotingAllowed = false;
 
@@ -81,7 +73,6 @@ export class VoteGuard {
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    this.#ticks += 1;
   }
 
   /** The fields of a handshake response that describe this member to a peer's guard. */
@@ -181,15 +172,14 @@ export class VoteGuard {
       if (this.missingAtBootstrap.length > 0) return false;
     }
     const candidate = { term, lastTerm: logTerm, lastIndex: index };
-    return this.#isBestSurvivor(candidate) && (this.mayVote || this.#mayVoteAt(candidate));
+    return this.mayVote || this.#mayVoteAt(candidate);
   }
 
   #isComparedEnough(): boolean {
     const { protection, bootEpoch, waitMs, view, nowMs } = this.#options;
     const isAll = this.#storedVoters().every((id) => this.#compared.has(id));
-    // A member has no acknowledgements to lose if this is its first start, or if its log is empty
-    // and an operator has accepted that loss.
-    const isNew = bootEpoch.epoch === 1 || (bootEpoch.base > 0 && view().lastIndex === 0);
+    // A member has no acknowledgements to lose if this is its first start.
+    const isNew = bootEpoch.epoch === 1;
     if (protection === "strict") return (isAll && isNew) || this.#mayVoteAt(view());
     return isNew || this.missing.every((id) => this.#nowMs - nowMs >= waitMs(id));
   }
@@ -243,29 +233,5 @@ export class VoteGuard {
     return compared.every(
       (theirs) => theirs.term < candidate.term && isUpToDate(candidate, theirs),
     );
-  }
-
-  /**
-   * The voters that may still have the data that this member lost. To get this member's vote, a
-   * candidate's log must be as up to date as their logs. The list is empty unless this member has
-   * just started with an empty log after an operator accepted the data loss.
-   */
-  get survivors(): readonly bigint[] {
-    const { bootEpoch, view, listedVoters = [] } = this.#options;
-    const isEmptied = this.#ticks <= SURVIVOR_TICKS && bootEpoch.base > 0 && view().lastIndex === 0;
-    return isEmptied ? listedVoters : [];
-  }
-
-  /**
-   * Whether the candidate's log is as up to date as that of every surviving voter. Raft lets a
-   * member with an empty log vote for anyone, so several such members could elect a lagging
-   * survivor.
-   */
-  #isBestSurvivor(candidate: Position): boolean {
-    const { nowMs, waitMs } = this.#options;
-    return this.survivors.every((id) => {
-      const theirs = this.#compared.get(id);
-      return theirs ? isUpToDate(candidate, theirs) : this.#nowMs - nowMs >= waitMs(id);
-    });
   }
 }

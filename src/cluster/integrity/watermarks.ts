@@ -44,8 +44,6 @@ export class Watermarks {
   readonly #rows = new Map<bigint, Watermark>();
   /** Set whenever a watermark changes, and reset by the code that persists them. */
   isDirty = false;
-  /** Incremented whenever a member restarts with an accepted data loss, as by --accept-rollback. */
-  acceptedLosses = 0;
   /** Each member's watermark from before its latest restart; see `superseded`. */
   readonly #superseded = new Map<bigint, Watermark>();
   /** Members that have checked their disk against their pre-restart watermark in `#superseded`. */
@@ -78,7 +76,6 @@ export class Watermarks {
     if (before === undefined && this.#rows.size >= MEMBERS_MAX) return;
     assert(before === undefined || !hasFallen(before, row), "a watermark must only rise");
     if (before?.epoch !== row.epoch || before.nonce !== row.nonce) this.epochsVersion += 1;
-    if (row.base > (before?.base ?? 0)) this.acceptedLosses += 1;
     if (before !== undefined && row.epoch > before.epoch) {
       const isReplaced = this.#shown.delete(row.id) || !this.#superseded.has(row.id);
       if (isReplaced) this.#superseded.set(row.id, before);

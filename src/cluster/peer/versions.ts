@@ -50,7 +50,6 @@ export const HEADER = {
   replacing: "x-holdfast-replacing",
   holdsData: "x-holdfast-holds-data",
   tokenIds: "x-holdfast-tokens",
-  joinFlags: "x-holdfast-join-flags",
   keptMinorVersion: "x-holdfast-compat",
   parent: "x-holdfast-parent",
   snapshotCold: "x-holdfast-cold",

@@ -55,7 +55,6 @@ export {
   decideStart,
   type DiskFacts,
   haveOthersQuorum,
-  incarnationToJoin,
   type LostWalFacts,
   type ReadableFacts,
   type StartDecision,
@@ -63,7 +62,6 @@ export {
 } from "./start/decision.ts";
 export { decideEmptyStart, type EmptyStart, type EmptyStartFacts } from "./start/empty-start.ts";
 export { isElectionSettled } from "./start/force-check.ts";
-export { isTooEarlyToJoin } from "./start/join-incarnation.ts";
 export { clusterToRejoin, isOtherOrigin, isRelated } from "./start/rejoin-choice.ts";
 export {
   areQuorum,

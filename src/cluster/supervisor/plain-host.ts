@@ -254,11 +254,7 @@ export class PlainHost {
     const { replaced, end } = this.#options;
     return {
       hosts: () => this.hosts(),
-      // The cluster that an operator is moving this member away from need not list it.
-      repairUrls: () =>
-        this.member.core.repair.filter.awaited === undefined
-          ? undefined
-          : memberUrlsOf(this.report()),
+      repairUrls: () => undefined,
       inspect: async () => assert(false, "a running member reports its lineage"),
       stop: async () => end("removed"),
       // Each round saves the file if it has changed, so a failed save is repeated.

@@ -127,8 +127,6 @@ export interface PeerReport {
    * JSON.
    */
   readonly lineage?: string | undefined;
-  /** The IDs, in hex, of the members whose last start had --join-incarnation. */
-  readonly joinFlags?: readonly string[] | undefined;
 }
 
 /**

@@ -21,10 +21,11 @@ export interface ReplicatedRecord {
 
 /** How many cluster tokens are kept. Beyond that, the least recently published is dropped. */
 const TOKENS_MAX = 16;
-/** The same limit for members with --join-incarnation. */
-const JOIN_FLAGS_MAX = 64;
 
-/** All replicated records, in the order of their field numbers. 111 is the entry's `waived`. */
+/**
+ * All replicated records, in the order of their field numbers. 111 is the entry's `waived`. Do not
+ * reuse 112 or the key "joinFlags", which logs and stores of earlier releases contain.
+ */
 export const RECORDS = {
   /** The JSON that `holdfast agent` processes share. */
   fleet: { field: 101, key: Buffer.from("fleet"), write: replace, isRestored: false },
@@ -37,11 +38,6 @@ export const RECORDS = {
    * stored row is a comma-separated list of them.
    */
   tokenId: { field: 110, key: Buffer.from("tokens"), write: addToken, isRestored: false },
-  /**
-   * The IDs of the members whose last start had --join-incarnation, separated by commas. A log
-   * entry carries "+ID" or "-ID".
-   */
-  joinFlags: { field: 112, key: Buffer.from("joinFlags"), write: setListed, isRestored: false },
 } satisfies Record<string, ReplicatedRecord>;
 
 export type RecordName = keyof typeof RECORDS;
@@ -66,12 +62,4 @@ function addToken(sent: string, stored: string | undefined): string | undefined 
   const known = stored?.split(",") ?? [];
   if (!/^[0-9a-f]{1,16}$/.test(sent) || known.at(-1) === sent) return undefined;
   return [...known.filter((id) => id !== sent), sent].slice(-TOKENS_MAX).join(",");
-}
-
-function setListed(sent: string, stored: string | undefined): string | undefined {
-  const [, sign, id] = /^([+-])([0-9a-f]{1,16})$/.exec(sent) ?? [];
-  const known = stored ? stored.split(",") : [];
-  if (id === undefined || known.includes(id) === (sign === "+")) return undefined;
-  const listed = sign === "+" ? [...known, id] : known.filter((one) => one !== id);
-  return listed.slice(-JOIN_FLAGS_MAX).join(",");
 }

@@ -29,7 +29,6 @@ export const STORED_FEATURES = {
   features: recordFeature("features"),
   priorities: recordFeature("priorities"),
   tokenId: recordFeature("tokenId"),
-  joinFlags: recordFeature("joinFlags"),
   voterZones: VOTER_ZONES_FEATURE,
 } satisfies { [Name in FeatureName]: StoredFeature<States[Name], RaftOperation, FeatureResult> };
 
@@ -48,7 +47,6 @@ export function openStates({ backend, store, lessor, alarms }: StateParts) {
     features: new StoredRecord(backend, "features"),
     priorities: new StoredRecord(backend, "priorities"),
     tokenId: new StoredRecord(backend, "tokenId"),
-    joinFlags: new StoredRecord(backend, "joinFlags"),
     voterZones: new VoterZones(fleet),
   };
 }

@@ -31,9 +31,3 @@ test("StoredRecord: keeps the 16 most recent cluster tokens, and ignores malform
   const stored = storedAfter("tokenId", [...ids, "0", "ff", "a,b", ""]);
   assert.deepEqual(stored?.split(","), [...ids.slice(2), "0", "ff"]);
 });
-
-test("StoredRecord: lists the members whose last start had --join-incarnation", () => {
-  assert.equal(storedAfter("joinFlags", ["-a", "a", "+a,b"]), undefined);
-  assert.equal(storedAfter("joinFlags", ["+a", "+b", "+a", "+c", "-b"]), "a,c");
-  assert.equal(storedAfter("joinFlags", ["+a", "-a", "+b"]), "b");
-});

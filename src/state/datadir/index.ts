@@ -89,5 +89,4 @@ export {
   readStoredWrites,
   readWalWrites,
 } from "./stored-writes.ts";
-export { readUsedFlags, writeUsedFlags } from "./used-flags.ts";
 export { migrateAuthMode } from "./migrations/auth-mode.ts";

@@ -73,7 +73,7 @@ const ROWS = {
   journal: ["conversion.json", "datadir", "refuses", "removes", "removes"],
   guardStandIn: ["proxy", "datadir", "refuses", "removes", "removes"],
   rejoin: ["rejoin.json", "member", "refuses", "refuses", "moves"],
-  usedFlags: ["used-flags", "member", "keeps", "keeps", "keeps"],
+  oldFlags: ["used-flags", "member", "keeps", "keeps", "keeps"],
   restoreMark: ["restore.unfinished", "datadir", "refuses", "refuses", "keeps"],
   restoreScratch: ["restore.scratch/", "backup", "keeps", "refuses", "keeps"],
   recoveryDraft: ["disaster.draft/", "disaster", "refuses", "keeps", "keeps"],

@@ -19,14 +19,14 @@ import { beginRenames, findEtcdStore } from "./etcd-guard.ts";
 import { markForced, unmarkForced } from "./forced-file.ts";
 import { importedPoint, importStore } from "./import-store.ts";
 import { installStore } from "./install-store.ts";
-import { finishJournal, type Journal, runJournal } from "./journal.ts";
+import { finishJournal, type Journal, removeDurably, runJournal } from "./journal.ts";
 import { pathsOf } from "./layout.ts";
 import { openNativeSnapshot } from "./native-snapshot.ts";
 import { removeRejoin, resumeRejoin, writeRejoin } from "./rejoin.ts";
 import { setStoreAside } from "./set-aside.ts";
 import { takeStore } from "./take-store.ts";
-import { readUsedFlags, writeUsedFlags } from "./used-flags.ts";
 import { readWatermarks, writeWatermarks } from "./watermarks-file.ts";
+import { readWhole, writeWhole } from "./whole-file.ts";
 
 const ROOT = "/data";
 const paths = pathsOf(ROOT, "/wal");
@@ -250,12 +250,13 @@ test("unmarkForced: a power loss afterwards → the mark does not return", async
   assert.equal(await disk.exists(paths.forced), false);
 });
 
-test("writeUsedFlags: a power loss after a write or a removal → the last flags are read", async () => {
+test("writeWhole, removeDurably: a power loss afterwards → the last content is read", async () => {
   const disk = await newDisk();
-  for (const flags of [["--a"], ["--b"], []]) {
-    await writeUsedFlags({ disk, paths }, flags);
+  for (const text of ["a", "b", undefined]) {
+    if (text === undefined) await removeDurably(disk, paths.birth);
+    else await writeWhole(disk, paths.birth, Buffer.from(text));
     loseUnsynced(disk);
-    assert.deepEqual(await readUsedFlags({ disk, paths }), flags);
+    assert.equal((await readWhole(disk, paths.birth))?.toString(), text);
   }
 });
 

@@ -45,13 +45,10 @@ export interface Rejoin {
   readonly members: readonly PeerMember[];
   /**
    * Set if the member has served under `id` before, but has lost its votes and acknowledged
-   * entries. "replace": it asks to be replaced. "accept-loss": it keeps the ID, because an operator
-   * has accepted the loss.
+   * entries, so that it must ask to be replaced.
    */
-  readonly recovery?: "replace" | "accept-loss";
+  readonly recovery?: "replace";
   readonly origin?: ClusterOrigin | undefined;
-  /** The value of --join-incarnation, if that flag began the rejoin. */
-  readonly incarnation?: string | undefined;
   /**
    * Whether an operator chose to discard writes in the old data. If so, the moved-aside data is
    * never deleted automatically.
@@ -161,9 +158,9 @@ async function readRejoin(disk: Disk, root: string): Promise<Rejoin | undefined>
       oldId: BigInt(parsed.oldId),
       id: BigInt(parsed.id),
       members: parsed.members.map((member) => ({ ...member, id: BigInt(member.id) })),
-      ...(parsed.recovery === undefined ? {} : { recovery: parsed.recovery }),
+      // Releases before 0.9.0 also wrote "accept-loss", with which the member voted without data.
+      ...(parsed.recovery === undefined ? {} : { recovery: "replace" }),
       ...(parsed.origin === undefined ? {} : { origin: parsed.origin }),
-      ...(parsed.incarnation === undefined ? {} : { incarnation: parsed.incarnation }),
       ...(parsed.isWaived === true ? { isWaived: true } : {}),
     };
   } catch (error) {

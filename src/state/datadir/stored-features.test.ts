@@ -42,7 +42,6 @@ const OTHERS: readonly RaftOperation[] = [
     features: "{}",
     priorities: '{"revision":1}',
     tokenId: "aa",
-    joinFlags: "+1",
   },
   {
     kind: "alarm",
@@ -117,8 +116,8 @@ for (const [how, replay] of [
     assert.ok(stored.leases.has(7n) && stored.v2.isActive && stored.quota.isUsed);
     assert.equal(stored.quota.lastIndex, 0);
     assert.deepEqual(stored.alarms.list(), []);
-    const { fleet, features, priorities, tokenId, joinFlags } = stored;
-    for (const { text } of [fleet, features, priorities, tokenId, joinFlags]) {
+    const { fleet, features, priorities, tokenId } = stored;
+    for (const { text } of [fleet, features, priorities, tokenId]) {
       assert.equal(text, undefined);
     }
   });

@@ -16,8 +16,9 @@ test("permitToDiscard: the sides cannot be compared → as the caller says", () 
 });
 
 test("permitToDiscard: an operator's consent does not extend to later writes", () => {
-  assert.equal(permitToDiscard(of("a:5"), of("a:4"), "allow", of("a:5"))?.losesWrites, true);
-  assert.equal(permitToDiscard(of("a:6"), of("a:4"), "allow", of("a:5")), undefined);
+  const kept = chosenOver(of("a:4"), of("a:5"));
+  assert.equal(permitToDiscard(of("a:5"), kept, "allow")?.losesWrites, true);
+  assert.equal(permitToDiscard(of("a:6"), kept, "allow"), undefined);
 });
 
 test("permit: used for other data than was compared → an assertion fails", () => {

@@ -48,21 +48,18 @@ export type { Permit };
 /**
  * Returns a permit to replace the data `own` with `successor`, or undefined if that would lose
  * writes without consent. `ifUnknown` decides if the two cannot be compared; pass "allow" only with
- * other evidence, such as a decision by Raft or an operator. `shown` is the lineage that an
- * operator has seen and agreed to discard.
+ * other evidence, such as a decision by Raft or an operator.
  */
 export function permitToDiscard(
   own: Lineage | undefined,
   successor: Lineage | undefined,
   ifUnknown: "allow" | "refuse",
-  shown?: Lineage,
 ): Permit | undefined {
   const found = coverage(successor, own);
   if (found === "holds" || found === "discarded")
     return new Permit([own, successor], found === "discarded");
-  if (found === "unknown" && ifUnknown === "allow") return new Permit([own, successor], false);
-  const isShown = shown !== undefined && coverage(shown, own) === "holds";
-  return isShown ? new Permit([shown], true) : undefined;
+  const isAllowed = found === "unknown" && ifUnknown === "allow";
+  return isAllowed ? new Permit([own, successor], false) : undefined;
 }
 
 /**

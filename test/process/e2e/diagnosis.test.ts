@@ -66,7 +66,7 @@ test("diagnosis: two members are rolled back → reported as recovering, and the
   assert.match(stdout, /^m2 +\w+ +recovering /m);
   assert.match(stdout, /^! m[23]: disk rollback detected .* run `holdfast disaster`/m);
   assert.match(stdout, /^ {4}- m[23]: disk rollback detected/m);
-  assert.doesNotMatch(stdout, /unreachable|never joined|--accept-rollback/);
+  assert.doesNotMatch(stdout, /unreachable|never joined/);
 
   // After a restart of m1, no member serves gRPC.
   await m1.stop();

@@ -16,7 +16,7 @@ import {
   untilIncarnation,
   untilVoters,
 } from "../../support/harness/diagnosis.ts";
-import { keepDataOf } from "../../support/harness/disaster.ts";
+import { keepDataOf, untilOffered } from "../../support/harness/disaster.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { Operator } from "../../support/harness/operator.ts";
 import { poll, temporaryDirectory } from "../../support/harness/process.ts";
@@ -36,7 +36,7 @@ async function cluster(t: TestContext, members = 3): Promise<ProcessCluster> {
 }
 
 /** All boot without their volumes, bootstrap again and take writes; m1 gets its volume back. */
-async function split(t: TestContext, flags: readonly string[] = []): Promise<ProcessCluster> {
+async function split(t: TestContext): Promise<ProcessCluster> {
   const three = await cluster(t);
   const [m1, m2, m3] = three.members as Three;
   for (const member of three.members) await member.stop();
@@ -62,21 +62,8 @@ async function split(t: TestContext, flags: readonly string[] = []): Promise<Pro
   for (const member of [m2, m3]) await untilIncarnation(member);
   for (const member of [m2, m3]) await member.stop();
   await Promise.all([m2.start(), m3.start()]);
-  m1.launch(flags);
+  m1.launch();
   return three;
-}
-
-/** Restarts the other side with the incarnation that the message gives for `kept`. */
-async function joinByFlag(three: ProcessCluster, text: string, kept: string): Promise<void> {
-  const [, id] = new RegExp(`(\\w{16}) \\(${kept}:`).exec(text) ?? assert.fail(text);
-  const flag = `--join-incarnation=${id}`;
-  const losers = three.members.filter(({ name }) => !kept.includes(name));
-  for (const member of losers) await member.stop();
-  for (const member of losers) member.launch([flag]);
-  await untilVoters(three, 3);
-  for (const { dataDirectory } of losers) {
-    assert.match(readdirSync(dataDirectory).join(" "), /member\.quarantine-\S+-incarnation-/);
-  }
 }
 
 test("a wiped majority: both sides report the conflict, and the old data can be kept", async (t) => {
@@ -103,31 +90,27 @@ test("a wiped majority: both sides report the conflict, and the old data can be 
   for (const member of three.members) assert.equal((await page(member, "/readyz")).text, "ok\n");
 });
 
-test("a wiped majority: --accept-rollback does not make the survivor join the new cluster, but the operator can keep the new data", {
+test("a wiped majority: the survivor does not join the new cluster, but the operator can keep the new data", {
   skip,
 }, async (t) => {
-  const three = await split(t, ["--accept-rollback"]);
+  const three = await split(t);
   const m1 = three.member(0);
-  let text = "";
-  await poll("both others are named", async () => {
-    text = await advice(m1, "incarnation-conflict");
-    return text.includes("m2, m3");
-  });
+  await poll("both others are named", async () =>
+    (await advice(m1, "incarnation-conflict")).includes("m2, m3"),
+  );
   assert.match((await page(m1, "/health/details")).text, /"keys":1,"revision":2/);
-
-  await m1.stop();
-  const mistyped = m1.launch(["--join-incarnation=0123456789abcdef"]);
-  assert.equal((await mistyped.exited).code, 1);
-  assert.match(mistyped.log, /no data was moved: no reachable peer has it \(found: [0-9a-f]{16}\)/);
   assert.deepEqual(readdirSync(m1.dataDirectory).filter(isAside), []);
 
-  m1.launch();
-  await advice(m1, "incarnation-conflict");
-  await joinByFlag(three, text, "m2, m3");
+  const { dataDirectory } = three.member(1);
+  await untilOffered(dataDirectory, /m1 is at revision 2/);
+  await keepDataOf(dataDirectory);
+  await poll("m1 has the new data", async () => (await keysOf(m1)).includes("new2"), WAIT_MS);
+  await untilVoters(three, 3);
+  assert.match(readdirSync(m1.dataDirectory).join(" "), /member\.quarantine-\S+-incarnation-/);
   assert.deepEqual(await keysOf(m1), ["new1", "new2"]);
 });
 
-test("a wiped majority: waits while the survivor runs, and --join-incarnation lets it vote", {
+test("a wiped majority: waits while the survivor runs, until that is recovered", {
   skip,
 }, async (t) => {
   const three = await cluster(t);
@@ -138,11 +121,30 @@ test("a wiped majority: waits while the survivor runs, and --join-incarnation le
   const text = await advice(m2, "empty-no-quorum");
   assert.match((await health([m1])).stdout, /^! m2: it has lost its data and cannot rejoin/m);
   assert.match(text, /run `holdfast disaster`/);
-  const [, id] = /"incarnation":"(\w+)"/.exec((await page(m1, "/health/details")).text)!;
-  await m2.stop();
-  m2.launch([`--join-incarnation=${id}`]);
+  await keepDataOf(m1.dataDirectory);
   await untilVoters(three, 3);
   for (const member of three.members) assert.deepEqual(await keysOf(member), ["old"]);
+});
+
+test("a wiped majority: it has replaced one of its members → all can get the survivor's data", async (t) => {
+  const five = await cluster(t, 5);
+  const [survivor, first] = five.members as Three;
+  await five.bootstrapAgain(survivor);
+  await put(first, "new");
+  survivor.launch();
+  await advice(survivor, "incarnation-conflict");
+
+  // Regression: the replacement's handshake made the survivor leave Raft.
+  await first.stop();
+  first.wipe();
+  await first.launch().says(/rejoined as voter/, { deadlineMs: WAIT_MS });
+  assert.deepEqual(await keysOf(first), ["new"]);
+  assert.doesNotMatch(survivor.server.log, /leaving Raft/);
+
+  await keepDataOf(survivor.dataDirectory);
+  await untilVoters(five, 5);
+  assert.doesNotMatch(first.server.log, /this member was removed/);
+  for (const member of five.members) assert.deepEqual(await keysOf(member), ["old"]);
 });
 
 test("--force-new-cluster: refused without changes while the other members have a leader", async (t) => {

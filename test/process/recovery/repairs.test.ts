@@ -24,23 +24,6 @@ inBothModes(
 );
 
 inBothModes(
-  "--accept-rollback: on the intact voter beside a rolled-back majority → it joins that",
-  [],
-  async (scene) => {
-    const [h1, h2, h3] = scene.hosts;
-    const rollBack = await scene.image(h2, h3);
-    await scene.put(h1, "/intact");
-    await scene.kill(h1, h2, h3);
-    rollBack();
-    scene.start(h2, h3);
-    await scene.put(h2, "/majority");
-    scene.startWith(h1, ["--accept-rollback"]);
-    await scene.whole(["/common", "/majority"]);
-    assert.deepEqual(scene.aside(), ["h1"]);
-  },
-);
-
-inBothModes(
   "disaster: on a stopped survivor, and the lost hosts return with a further write → they wait for the command",
   [],
   async (scene) => {

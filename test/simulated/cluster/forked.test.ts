@@ -1,8 +1,10 @@
 /** Two rolled-back members run as a cluster before the intact third returns. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { pathsOf, readBootEpoch, writeBootEpoch } from "#datadir";
+import { keepDataOf } from "./disaster.ts";
 import { SimulatedCluster } from "./harness.ts";
-import type { ClusterNode, StartOptions } from "./node.ts";
+import { type ClusterNode, DATA, type StartOptions } from "./node.ts";
 import { observe } from "./observer.ts";
 
 const WATERMARKS = "/data/member.etcd/member/floors";
@@ -39,8 +41,6 @@ async function forkedCluster() {
   await restart(intact);
   for (const node of others) await reports(node, "rolled-back-no-quorum");
   assert.match(JSON.stringify(others[0].running.faults()), /host that has the newest data/);
-  await restart(others[0], { acceptsRollback: true });
-  await reports(intact, "diverged-no-quorum");
   return { cluster, intact, others, restart };
 }
 
@@ -53,30 +53,43 @@ test("forked cluster: --force-new-cluster keeps the intact member's data", async
   await cluster.close();
 });
 
-test("forked cluster: --accept-rollback keeps the other members' data", async () => {
+test("forked cluster: `holdfast disaster` keeps the intact member's data", async () => {
+  const { cluster, intact, others } = await forkedCluster();
+  await keepDataOf(cluster, [intact]);
+  for (const node of others) assert.equal(await cluster.settled(cluster.getOn(node, "old")), "4");
+  cluster.abandon();
+});
+
+/** Leaves the boot epoch with which 0.8.0 tells its peers that --accept-rollback was given. */
+async function acceptAsOldRelease(node: ClusterNode): Promise<void> {
+  const { bootEpoch: path } = pathsOf(DATA);
+  node.crash();
+  node.diskDelayMaxMs = 0;
+  const { epoch } = (await readBootEpoch(node.disk, path)) ?? assert.fail("no boot epoch");
+  await writeBootEpoch(node.disk, path, { epoch: epoch + 100, nonce: 1, base: epoch + 100 });
+}
+
+test("forked cluster: members of 0.8.0 have accepted their rollback → the intact member keeps its writes until their side is chosen", async () => {
   const { cluster, intact, others, restart } = await forkedCluster();
   const { id } = intact;
-  await restart(others[1], { acceptsRollback: true });
+  for (const node of others) {
+    await acceptAsOldRelease(node);
+    await restart(node);
+    await cluster.run(5_000);
+  }
   await cluster.put("new", "1");
   await cluster.until(() => stateOf(intact) === "diverged", "the intact member's report");
-  assert.equal(intact.id, id, "the flag on other members does not give up its writes");
-  await restart(intact, { acceptsRollback: true });
-  const isBack = () => intact.member?.id !== id && intact.member?.isLearner === false;
-  await cluster.until(() => isBack() && intact.running.leader !== 0n, "the replacement");
+  await cluster.run(10_000);
+  assert.equal(intact.id, id, "consent on other members does not give up its writes");
+  await keepDataOf(cluster, others);
   assert.equal(await cluster.settled(cluster.getOn(intact, "new")), "1");
-  await cluster.close();
+  cluster.abandon();
 });
 
 /** Two of three members roll back to old disks, then outgrow the third's log while it is down. */
 async function outgrown(
   seed: number,
-  {
-    hasWatermarks = true,
-    takesWrites = true,
-    hasSnapshots = hasWatermarks,
-    hasWal = true,
-    hasFlag = false,
-  } = {},
+  { hasWatermarks = true, takesWrites = true, hasSnapshots = hasWatermarks, hasWal = true } = {},
 ) {
   const settings = { snapshotCount: 10, snapshotCatchUpEntries: 5, logSegmentBytes: 65_536 };
   const cluster = await SimulatedCluster.start({
@@ -92,7 +105,6 @@ async function outgrown(
     node.crash();
     return cluster.settled(node.start(options));
   };
-  if (hasFlag) await restart(intact, { acceptsRollback: true });
   await cluster.run(1_500);
   const images = others.map((node) => ({ node, image: node.image() }));
   for (let count = 0; count < 5; count += 1) await cluster.put("old", String(count));
@@ -109,7 +121,7 @@ async function outgrown(
     for (let count = 0; takesWrites && count < 30; count += 1)
       await cluster.put("new", String(count));
   }
-  const { id } = await cluster.settled(intact.start({ acceptsRollback: hasFlag }));
+  const { id } = await cluster.settled(intact.start());
   await cluster.run(20_000);
   assert.equal(intact.id, id, "the intact member is not replaced");
   const { store } = intact.running.core.state.current;
@@ -118,10 +130,7 @@ async function outgrown(
     hasWal ? 6 : 1,
     "it keeps its five writes, and takes none of the others'",
   );
-  const isReplaced = () => intact.member?.id !== id && intact.member?.isLearner === false;
-  const rejoined = () =>
-    cluster.until(() => isReplaced() && intact.running.leader !== 0n, "the replacement");
-  return { cluster, intact, others, restart, rejoined };
+  return { cluster, intact, others, restart };
 }
 
 const stateOf = ({ running }: ClusterNode) => running.faults()[0]?.state;
@@ -140,29 +149,27 @@ test("rollback of a majority: it writes past the intact member's log → it goes
   await cluster.close();
 });
 
-test("rollback of a majority: it has taken no write → it stops, until the operator accepts the rollback on every member", async () => {
-  const { cluster, intact, others, restart, rejoined } = await outgrown(4, { takesWrites: false });
+test("rollback of a majority: it has taken no write → it stops, until the operator chooses a side", async () => {
+  const { cluster, intact, others } = await outgrown(4, { takesWrites: false });
   assert.deepEqual(others.map(stateOf), ["rolled-back-forked", "rolled-back-forked"]);
-  for (const node of [...others, intact]) await restart(node, { acceptsRollback: true });
+  await keepDataOf(cluster, [intact]);
   await untilHealthy(cluster);
-  await rejoined();
   for (const node of cluster.nodes) {
-    assert.equal(await cluster.settled(cluster.getOn(node, "old")), undefined);
+    assert.equal(await cluster.settled(cluster.getOn(node, "old")), "4");
   }
-  await cluster.close();
+  cluster.abandon();
 });
 
 test("rollback of a majority: no peer remembers its later state → the intact member waits, also after a restart, until the operator decides", async () => {
-  const { cluster, intact, restart, rejoined } = await outgrown(5, { hasWatermarks: false });
+  const { cluster, intact, others, restart } = await outgrown(5, { hasWatermarks: false });
   assert.equal(stateOf(intact), "diverged");
   await restart(intact);
   await cluster.run(10_000);
   assert.equal(stateOf(intact), "diverged");
-  await restart(intact, { acceptsRollback: true });
+  await keepDataOf(cluster, others);
   await untilHealthy(cluster);
-  await rejoined();
   assert.equal(await cluster.settled(cluster.getOn(intact, "new")), "29");
-  await cluster.close();
+  cluster.abandon();
 });
 
 test("rollback of a majority: only its snapshot shows what it lacks → the intact member keeps its store", async () => {
@@ -208,15 +215,6 @@ test("forced cluster: the majority was only cut off, and has written since → i
 test("rollback of a majority: the intact member has also lost its WAL → it is not replaced unasked", async () => {
   const { cluster, intact } = await outgrown(8, { hasWal: false });
   assert.equal(stateOf(intact), "diverged");
-  await cluster.close();
-});
-
-test("--accept-rollback: left in place since an earlier start → discards no later write", async () => {
-  const { cluster, intact, restart } = await outgrown(9, { hasFlag: true });
-  const { id } = intact;
-  await restart(intact, { acceptsRollback: true });
-  await cluster.run(10_000);
-  assert.deepEqual([intact.id, stateOf(intact)], [id, "diverged"]);
   await cluster.close();
 });
 

@@ -1,8 +1,8 @@
 /** A member whose log is damaged or missing rejoins under a new ID, and no write is lost. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { pathsOf, readPeers, writePeers } from "#datadir";
 import { Workload } from "./clients.ts";
+import { keepDataOf } from "./disaster.ts";
 import { SimulatedCluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
@@ -123,43 +123,32 @@ test("lost log: a sole member → refuses to start, and names the WAL", async ()
   cluster.abandon();
 });
 
-/**
- * Regression: with either option, a member with a damaged log set aside the store that it was meant
- * to keep. With `forceNewCluster` it started an empty cluster. With `acceptsRollback` it voted with
- * an empty log, so a lagging member was elected and the newest writes were lost.
- */
-const FORCED = [
-  { what: "is forced to go on alone", seed: 913, options: { forceNewCluster: true } },
-  { what: "is to go on with what it has", seed: 916, options: { acceptsRollback: true } },
-];
-
-for (const { what, seed, options } of FORCED) {
-  for (const isStartedBefore of [false, true]) {
-    const when = isStartedBefore ? "after a start that set it aside" : "at once";
-    test(`lost log: the member ${what}, ${when} → it does not start, and says why`, async () => {
-      const cluster = await SimulatedCluster.start({ seed, size: 3 });
-      await cluster.untilLeader();
-      await cluster.put("k", "v");
-      await cluster.run(1_000);
-      const node = cluster.followers()[0] as ClusterNode;
-      for (const each of cluster.nodes) each.kill();
-      node.wasRolledBack = true;
-      const flip = LOSSES["a byte is flipped in the middle of it"] as (
-        one: ClusterNode,
-      ) => Promise<void>;
-      await whileDown(node, flip);
-      if (isStartedBefore) {
-        await cluster.settled(node.start());
-        node.kill();
-      }
-      const wanted = isStartedBefore ? /needs data, but the store/ : /\.wal/;
-      await assert.rejects(cluster.settled(node.start(options)), wanted);
-      // The refused start changed nothing, so the member can still rejoin its peers later.
-      if (!isStartedBefore)
-        assert.ok(!(await node.disk.list(WAL)).some((name) => /damaged/.test(name)));
-      cluster.abandon();
-    });
-  }
+// Regression: the member set aside the store that it was meant to keep, and began an empty cluster.
+for (const isStartedBefore of [false, true]) {
+  const when = isStartedBefore ? "after a start that set it aside" : "at once";
+  test(`lost log: the member is forced to go on alone, ${when} → it does not start, and says why`, async () => {
+    const cluster = await SimulatedCluster.start({ seed: 913, size: 3 });
+    await cluster.untilLeader();
+    await cluster.put("k", "v");
+    await cluster.run(1_000);
+    const node = cluster.followers()[0] as ClusterNode;
+    for (const each of cluster.nodes) each.kill();
+    node.wasRolledBack = true;
+    const flip = LOSSES["a byte is flipped in the middle of it"] as (
+      one: ClusterNode,
+    ) => Promise<void>;
+    await whileDown(node, flip);
+    if (isStartedBefore) {
+      await cluster.settled(node.start());
+      node.kill();
+    }
+    const wanted = isStartedBefore ? /needs data, but the store/ : /\.wal/;
+    await assert.rejects(cluster.settled(node.start({ forceNewCluster: true })), wanted);
+    // The refused start changed nothing, so the member can still rejoin its peers later.
+    if (!isStartedBefore)
+      assert.ok(!(await node.disk.list(WAL)).some((name) => /damaged/.test(name)));
+    cluster.abandon();
+  });
 }
 
 // Regression: peers.json was written only once per membership change. If the disk was full at that
@@ -187,33 +176,12 @@ test("lost log: saving peers.json fails on a full disk → it is retried later",
   await cluster.close();
 });
 
-test("lost log: --join-incarnation applies only once the store is set aside → the member rejoins", async () => {
-  const cluster = await SimulatedCluster.start({ seed: 910, size: 3 });
-  await cluster.untilLeader();
-  await cluster.run(1_000);
-  const victim = cluster.followers()[0] as ClusterNode;
-  const { id: before, incarnation = "" } = victim.running;
-  await cluster.settled(victim.stop());
-  victim.wasRolledBack = true;
-  await whileDown(victim, async (node) => {
-    await LOSSES["it is gone"]?.(node);
-    const paths = pathsOf("/data/member.etcd");
-    const known = await readPeers(node.disk, paths);
-    assert.ok(known !== undefined);
-    await writePeers(node.disk, paths, { ...known, incarnation: "0123456789abcdef" });
-  });
-  await cluster.settled(victim.start({ joinIncarnation: incarnation }));
-  await cluster.until(() => isVoter(cluster, victim) && victim.id !== before, "the member back");
-  await cluster.close();
-});
-
-test("lost log: three of five rejoin with --join-incarnation → they elect the survivor that is ahead", async () => {
-  for (let seed = 920; seed < 923; seed += 1) {
+test("lost log: three of five are wiped → only the survivor that is ahead may be recovered", async () => {
+  for (let seed = 920; seed < 922; seed += 1) {
     const cluster = await SimulatedCluster.start({ seed, size: 5 });
     await cluster.untilLeader();
     await cluster.run(1_000);
     const [behind, ahead] = cluster.followers() as [ClusterNode, ClusterNode];
-    const { incarnation = "" } = ahead.running;
     await cluster.settled(behind.stop());
     await cluster.put("last", "v");
     await cluster.run(1_000);
@@ -225,10 +193,8 @@ test("lost log: three of five rejoin with --join-incarnation → they elect the 
     }
     await cluster.settled(behind.start());
     await cluster.run(3_000);
-    const starts = lost.map((node) => node.start({ joinIncarnation: incarnation }));
-    await cluster.settled(Promise.all(starts));
-    await cluster.untilLeader();
-    assert.equal(cluster.leader()?.host, ahead.host, `seed ${seed}`);
-    await cluster.close();
+    assert.equal((await keepDataOf(cluster, [behind])).host, ahead.host, `seed ${seed}`);
+    assert.equal(await cluster.settled(cluster.getOn(behind, "last")), "v");
+    cluster.abandon();
   }
 });

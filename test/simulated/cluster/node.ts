@@ -86,8 +86,6 @@ interface Strike {
 
 export interface StartOptions {
   readonly forceNewCluster?: boolean;
-  readonly acceptsRollback?: boolean;
-  readonly joinIncarnation?: string;
   /** Start with --rollback-protection=detect, whatever the cluster's settings say. */
   readonly detects?: boolean;
   /** A fleet agent runs the member, and restarts it once it has been replaced. */
@@ -257,10 +255,8 @@ export class ClusterNode {
       clientUrls: this.clientUrls,
       clusterToken: "simulated",
       discovery,
-      joinIncarnation: options.joinIncarnation,
       forceNewCluster: options.forceNewCluster === true,
       witnessDirectory: this.witnessDirectory,
-      acceptsRollback: options.acceptsRollback === true,
       onReplaced:
         (options.agent ?? options.supervisor)?.onReplaced ?? (() => void this.#reopen(process)),
       ...(options.agent && { place: { runner: "process", isFleet: true } }),

@@ -71,12 +71,12 @@ export class SimulatedHost {
   #process: SimulatedProcess;
   #moves = 0;
 
-  constructor(world: World, name: string, zone: string) {
+  constructor(world: World, name: string, zone: string, node = world.cluster.addHost(name)) {
     this.name = name;
     this.zone = zone;
     this.hostId = `id-${name}`;
     this.#world = world;
-    this.node = world.cluster.addHost(name);
+    this.node = node;
     this.#process = new SimulatedProcess(world.cluster.time);
   }
 

@@ -8,8 +8,8 @@ import type { SimulatedHost } from "./sim-host.ts";
 import { Operator } from "./sim-operator.ts";
 import { startThreeHosts } from "./sim-three-hosts.ts";
 
-/** Two hosts run on old disks. The third is down, and has the only copy of the key "old". */
-async function rolledBack() {
+/** Two hosts run on old disks, and the third is down. If `isLost`, only it has the key "old". */
+async function rolledBack(isLost = true) {
   const world = startThreeHosts(2);
   const { cluster, hosts } = world;
   const restart = async (some: readonly SimulatedHost[], ms = 4_000): Promise<void> => {
@@ -21,8 +21,10 @@ async function rolledBack() {
   await cluster.run(20_000);
   await cluster.put("common", "1");
   cluster.invariants.mayFork = true;
+  if (!isLost) await cluster.put("old", "1").then(() => cluster.run(1_500));
   const images = others.map(({ node }) => node.image());
-  for (let count = 0; count < 5; count += 1) await cluster.put("old", "1");
+  if (isLost) for (let count = 0; count < 5; count += 1) await cluster.put("old", "1");
+  else await restart(hosts, 10_000);
   await cluster.run(1_500);
   intact.crash();
   for (const [at, host] of others.entries()) host.rollBack(images[at]);
@@ -36,11 +38,14 @@ const CAUSES = {
     await cluster.put("new", "1");
     intact.start();
   },
-  async "diverged-no-quorum"({ intact, others: [host], restart }) {
-    await restart([intact], 10_000);
-    const start = host.node.start.bind(host.node);
-    host.node.start = (options) => start({ ...options, acceptsRollback: true });
-    await restart([host]);
+  // The intact host has no write that the others lack, and they lose their disks before they can
+  // replace it.
+  async "diverged-no-quorum"({ cluster, intact, others }) {
+    await cluster.put("new", "1");
+    intact.start();
+    await cluster.until(() => intact.node.member?.rollbackEvidence !== undefined, "the conflict");
+    for (const host of others) host.crash();
+    for (const host of others) host.wipe();
   },
   async "rolled-back-forked"({ intact, others, restart }) {
     for (let round = 0; round < 4; round += 1) await restart(others);
@@ -50,14 +55,15 @@ const CAUSES = {
 
 for (const code of Object.keys(CAUSES) as (keyof typeof CAUSES)[]) {
   test(`rollback of a majority: ${code} → \`holdfast disaster\` keeps the intact host's data`, async () => {
-    const scene = await rolledBack();
-    const { cluster, intact, operator } = scene;
+    const scene = await rolledBack(code !== "diverged-no-quorum");
+    const { cluster, intact, others, operator } = scene;
     await prove(observe(cluster), code, {
       cause: () => CAUSES[code](scene),
       says: /run `holdfast disaster`/,
       async remedy() {
         await cluster.run(2_000);
         assert.equal(await operator.disaster([intact]), intact);
+        for (const host of others) host.start();
       },
     });
     await cluster.untilApplied();

@@ -130,7 +130,6 @@ export class Service {
         clusterToken: "etcd-cluster",
         forceNewCluster: false,
         witnessDirectory: undefined,
-        acceptsRollback: false,
         onReplaced: () => undefined,
         serverVersion: "3.7.1",
         progressIntervalMs: 600_000,

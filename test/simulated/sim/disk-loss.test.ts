@@ -10,7 +10,7 @@ const FIRST = Number(process.env["SIM_FIRST"] ?? process.env["SEED"] ?? 1);
  * Seed 105: a new cluster's leader exited when told that the old cluster had removed its ID.
  * Seed 236: a survivor's forwarded write was applied in the new cluster.
  * Seeds 247, 482, 952: the same, when that write was the survivor's first message.
- * Seed 188505539: a member with --join-incarnation followed the leader that it had just left.
+ * Seed 188505539: a member that an operator had moved followed the leader that it had just left.
  */
 const REGRESSIONS = [105, 236, 247, 482, 952, 188505539];
 

@@ -12,6 +12,7 @@ import { EtcdError } from "#errors";
 import { quorumSize } from "#quorum";
 import { decodeKeyValue, emptyRangeRequest } from "#wire";
 import { readRange } from "../../support/fixtures/read-range.ts";
+import { keepDataOf } from "../cluster/disaster.ts";
 import { SimulatedCluster } from "../cluster/harness.ts";
 import type { ClusterNode, StartOptions } from "../cluster/node.ts";
 import { CheckFailed, type Failure, failureOf } from "./outcome.ts";
@@ -27,6 +28,8 @@ const CHECK_MS = 20;
 /** Long enough for every member to have reported its state. */
 const SETTLE_MS = 12_000;
 const OPERATOR_ROUNDS = 8;
+/** The states in which a member asks for `holdfast disaster`, apart from a conflict. */
+const STUCK = ["rolled-back-no-quorum", "empty-no-quorum", "stranded"];
 const DATA_KEPT = "data of an incarnation is kept";
 
 export async function simulateDiskLoss(seed: number, traceFile?: string): Promise<DiskLossOutcome> {
@@ -126,12 +129,12 @@ class DiskLossRun {
     }
     await this.#settle();
     if (first !== undefined && isForced) return this.#expectKeys([first], before?.keys ?? []);
-    const commands = await this.#operate();
+    const chosen = await this.#operate();
     const [request] = cluster.invariants.forkReports;
-    if (count < quorumSize(nodes.length) && (commands > 0 || request !== undefined)) {
+    if (count < quorumSize(nodes.length) && (chosen ?? request) !== undefined) {
       throw new CheckFailed("a wiped minority rejoins", request ?? "an operator was needed");
     }
-    const isOld = cluster.live[0]?.running.incarnation === before?.incarnation;
+    const isOld = (chosen ?? cluster.live[0]?.running.incarnation) === before?.incarnation;
     if (isOld) this.#expectKeys(cluster.nodes, before?.keys ?? []);
     this.story.push(isOld ? "old data kept" : "new data kept");
   }
@@ -169,27 +172,26 @@ class DiskLossRun {
     }
   }
 
-  /** Runs the commands that members suggest until the cluster is healthy. Returns their number. */
-  async #operate(): Promise<number> {
+  /**
+   * Does what the members suggest until the cluster is healthy. If that takes `holdfast disaster`,
+   * returns the incarnation whose data it has kept.
+   */
+  async #operate(): Promise<string | undefined> {
     const cluster = this.#cluster;
-    let commands = 0;
-    let kept: string | undefined;
     for (let round = 0; round < OPERATOR_ROUNDS; round += 1) {
       for (const node of cluster.nodes) await this.#start(node);
       const held = [...new Set(cluster.live.flatMap(({ running }) => running.incarnation ?? []))];
       if (held.length === 1 && cluster.nodes.every((node) => isWhole(node, cluster))) {
         await cluster.untilApplied();
         await cluster.sameHash();
-        return commands;
+        return undefined;
       }
-      kept ??= held.length > 1 ? this.#prng.pick(held) : undefined;
-      for (const [node, options] of this.#commands(kept)) {
-        // Do not count leaving strict rollback protection, which any restart may require.
-        if (options.detects !== true) commands += 1;
-        cluster.note(`an operator restarts ${node.host} with ${JSON.stringify(options)}`);
-        if (options.joinIncarnation !== undefined) this.#held.delete(node);
+      const isStuck = STUCK.some((state) => this.#saying(state).length > 0);
+      if (held.length > 1 || isStuck) return this.#keep(this.#prng.pick(held), held.length > 1);
+      for (const node of this.#saying("rollback-check-pending")) {
+        cluster.note(`an operator restarts ${node.host} without strict rollback protection`);
         node.crash();
-        await this.#start(node, options);
+        await this.#start(node, { detects: true });
       }
       await this.#settle();
     }
@@ -204,33 +206,27 @@ class DiskLossRun {
     throw new CheckFailed("the advice leads to a whole cluster", states.join("; "));
   }
 
-  #commands(kept: string | undefined): [ClusterNode, StartOptions][] {
-    const { live } = this.#cluster;
-    const saying = (state: string): ClusterNode[] =>
-      live.filter(({ running }) => running.faults().some((one) => one.state === state));
-    const losers = live.filter((node) => (node.running.incarnation ?? kept) !== kept);
-    if (kept !== undefined && losers.length > 0) {
-      const silent = live.find(
-        (node) => hasIncarnation(node) && !saying("incarnation-conflict").includes(node),
-      );
-      if (silent !== undefined)
-        throw new CheckFailed("both sides report", `${silent.host} does not`);
-      return losers.map((node) => [node, { joinIncarnation: kept }]);
-    }
-    const [newest] = saying("rolled-back-no-quorum").toSorted(
-      (a, b) => b.running.currentRevision - a.running.currentRevision,
+  #saying(state: string): ClusterNode[] {
+    return this.#cluster.live.filter(({ running }) =>
+      running.faults().some((one) => one.state === state),
     );
-    if (newest !== undefined) return [[newest, { acceptsRollback: true }]];
-    const empties = [...saying("empty-no-quorum"), ...saying("stranded")].flatMap(
-      (node): [ClusterNode, StartOptions][] => {
-        const [joinIncarnation] = node.running
-          .faults()
-          .flatMap(({ parameters }) => (parameters?.["incarnation"] as string | undefined) ?? []);
-        return joinIncarnation === undefined ? [] : [[node, { joinIncarnation }]];
-      },
-    );
-    if (empties.length > 0) return empties;
-    return saying("rollback-check-pending").map((node) => [node, { detects: true }]);
+  }
+
+  /** Runs `holdfast disaster` on a host of `incarnation`. All must then have only its keys. */
+  async #keep(incarnation: string, isConflict: boolean): Promise<string> {
+    const cluster = this.#cluster;
+    const reporting = this.#saying("incarnation-conflict");
+    const silent = cluster.live.find((node) => hasIncarnation(node) && !reporting.includes(node));
+    if (isConflict && silent !== undefined)
+      throw new CheckFailed("both sides report", `${silent.host} does not`);
+    const side = cluster.live.filter(({ running }) => running.incarnation === incarnation);
+    const keys = side.flatMap((node) => keysOf(node));
+    await keepDataOf(cluster, side);
+    await cluster.untilApplied();
+    await cluster.sameHash();
+    this.#expectKeys(cluster.nodes, keys);
+    for (const node of cluster.nodes) expectOnly(node, incarnation);
+    return incarnation;
   }
 
   /** Starts the host as a supervisor would. A refused start leaves it down. */
@@ -277,13 +273,7 @@ class DiskLossRun {
       );
     }
     if (currentRevision > 1) this.#held.set(node, incarnation);
-    const outside = [
-      ...keysOf(node, "\0", `${incarnation}/`),
-      ...keysOf(node, `${incarnation}0`, "\0"),
-    ].find((key) => key.includes("/"));
-    if (outside !== undefined) {
-      throw new CheckFailed("incarnations do not mix", `${node.host} has the key ${outside}`);
-    }
+    expectOnly(node, incarnation);
   }
 
   #expectKeys(nodes: readonly ClusterNode[], keys: readonly string[]): void {
@@ -298,6 +288,16 @@ class DiskLossRun {
   #shuffled<T>(items: readonly T[]): T[] {
     const ranked = items.map((item) => ({ item, rank: this.#prng.uint32() }));
     return ranked.sort((a, b) => a.rank - b.rank).map(({ item }) => item);
+  }
+}
+
+function expectOnly(node: ClusterNode, incarnation: string): void {
+  const outside = [
+    ...keysOf(node, "\0", `${incarnation}/`),
+    ...keysOf(node, `${incarnation}0`, "\0"),
+  ].find((key) => key.includes("/"));
+  if (outside !== undefined) {
+    throw new CheckFailed("incarnations do not mix", `${node.host} has the key ${outside}`);
   }
 }
 

@@ -99,7 +99,7 @@ export const SYNCS: readonly Mutant[] = [
     ["rejoin-end", "rejoin", "await disk.syncDirectory(root);"],
     ["rejoin-pruning", "rejoin", "await disk.syncDirectory(directory);"],
     ["forced-mark-removal", "forced-file", "await disk.syncDirectory(parentOf(forced));"]),
-  ...caughtBy(`${DATA}/power-loss`, "writeUsedFlags", "A small file is torn, stale, or returns.",
+  ...caughtBy(`${DATA}/power-loss`, "writeWhole", "A small file is torn, stale, or returns.",
     ["whole-file-content", "whole-file", "file.writeDurable("],
     ["whole-file-name", "whole-file", "await disk.syncDirectory(parentOf(path));"],
     ["removal", "journal", "await disk.syncDirectory(parentOf(path));"]),

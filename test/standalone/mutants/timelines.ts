@@ -98,8 +98,10 @@ export const TIMELINES: readonly Mutant[] = [
   {
     name: "history-waived-data-pruned",
     story: "Data that an operator gave up is deleted like the leftovers of a repair.",
-    patches: [{ file: GATE, search: "[shown], true)", replace: "[shown], false)" }],
-    trial: { kind: "histories", scope: "no-agents" },
+    patches: [
+      { file: GATE, search: 'successor], found === "discarded")', replace: "successor], false)" },
+    ],
+    trial: { kind: "test", file: "src/state/lineage/gate.test.ts", name: "permitToDiscard" },
   },
   {
     name: "history-orphaned-wal-unread",

@@ -10,12 +10,7 @@ import { IGNORED_BY_ETCD } from "../../../src/programs/server/config/flags/legac
 import { prose, table, wrap } from "./markdown.ts";
 
 /** Holdfast's own flags in the groups that otherwise hold etcd's. */
-const ADDED: ReadonlySet<string> = new Set([
-  "cluster-secret-file",
-  "tls-san",
-  "tls-transition",
-  "accept-rollback",
-]);
+const ADDED: ReadonlySet<string> = new Set(["cluster-secret-file", "tls-san", "tls-transition"]);
 
 /** etcd's flags whose default or effect differs. Their help text says what Holdfast does. */
 const DIFFERENT: ReadonlySet<string> = new Set<FlagName>([

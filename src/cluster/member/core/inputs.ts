@@ -51,8 +51,6 @@ export interface MemberOwner {
   readonly discovery?: Discovery;
   /** A hash of --initial-cluster-token, by which empty members recognize their cluster. */
   readonly tokenId?: string | undefined;
-  /** Whether --join-incarnation was given, even if it is ignored. */
-  readonly hasJoinFlag?: boolean;
   /** The minor version of the etcd whose data was converted. It is kept when the member rejoins. */
   readonly keptMinorVersion?: number | undefined;
   readonly auth: AuthSettings;

@@ -96,7 +96,6 @@ export class PeerSide implements PeerHandler {
       holdsData: machine.holdsData,
       // Add this member's cluster token hash, which it cannot publish while there is no leader.
       tokenIds: [...new Set([...tokenIds, ...(tokenId ? [tokenId] : [])])],
-      joinFlags: machine.stored.joinFlags.text?.split(",").filter((one) => one !== ""),
       keptMinorVersion,
       parent: this.#core.parent(),
       lineage: JSON.stringify(abridged(this.#core.writes.applied, REPORT_SPANS_MAX)),

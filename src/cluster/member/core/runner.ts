@@ -62,8 +62,7 @@ export class Runner {
     core.repair.start();
     driver.wake();
     core.elections.campaignIfAlone();
-    const { tokenId, hasJoinFlag = false } = owner;
-    this.published = publish({ ...core, attributes, tokenId, hasJoinFlag });
+    this.published = publish({ ...core, attributes, tokenId: owner.tokenId });
     void this.published.then((isPublished) => (lifecycle.isPublished = isPublished));
   }
 

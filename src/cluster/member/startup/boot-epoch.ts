@@ -27,7 +27,7 @@ export async function beginBootEpoch(
   { recovery: opening, log, own }: Gathered,
   join: JoinMode | undefined,
 ): Promise<BootState> {
-  const { disk, paths, clock, entropy, logger, acceptsRollback, forceNewCluster } = opening;
+  const { disk, paths, clock, entropy, logger, forceNewCluster } = opening;
   const nonce = Math.max(1, entropy.bytes(4).readUInt32LE(0));
   const wallMs = clock.wallMs();
   const { bootEpoch: next, isDamaged } = await nextBootEpoch(
@@ -41,14 +41,11 @@ export async function beginBootEpoch(
   );
   if (isDamaged)
     logger.warn("cannot read the boot epoch file; starting a new epoch", { path: paths.bootEpoch });
-  const isForced = acceptsRollback || forceNewCluster || join?.recovery === "accept-loss";
-  const epoch = isForced ? withNewBase(next, wallMs) : next;
+  const epoch = forceNewCluster ? withNewBase(next, wallMs) : next;
   let { rejoin } = opening;
-  // --join-incarnation accepts a loss only for its incarnation. Without the flag, a member that has
-  // not joined yet listens to its old cluster again, where it must not vote without its data.
-  const isUnchosen = own === undefined && !opening.hasJoinFlag && !acceptsRollback;
-  const withdrawn = isUnchosen && rejoin?.recovery === "accept-loss" ? rejoin : undefined;
-  const isLost = join?.recovery === "replace" || withdrawn !== undefined;
+  // Releases before 0.9.0 could begin a rejoin under the old ID, and record no loss for it.
+  const isStillEmpty = own === undefined && rejoin?.recovery === "replace";
+  const isLost = join?.recovery === "replace" || (isStillEmpty && epoch.lost === undefined);
   const stored = isLost ? withLoss(epoch, EMPTY_DATA_DIRECTORY) : epoch;
   if (rejoin === undefined && join?.replaces !== undefined) {
     rejoin = { ...rejoinNote(join, "empty"), stage: "joining" };
@@ -61,11 +58,6 @@ export async function beginBootEpoch(
     );
   }
   await writeBootEpoch(disk, paths.bootEpoch, stored);
-  if (withdrawn !== undefined) {
-    // Written after the loss, so that a crash between the two repeats both.
-    rejoin = { ...withdrawn, recovery: "replace" };
-    await writeRejoin(disk, paths.root, rejoin, permitWithoutData(), undefined);
-  }
   const watermarks = await readWatermarks(
     disk,
     paths.watermarks,
@@ -78,25 +70,26 @@ export async function beginBootEpoch(
   }
   const witness = await openWitness(opening);
   const walWrites = isDamaged ? undefined : await orphanedWrites(opening, next, log);
-  const acceptsLoss = acceptsRollback;
-  const copyBirth = await birthOfCopy(opening, isForced);
+  const copyBirth = await birthOfCopy(opening);
   const found = { watermarks: watermarks ?? [], witness, walWrites, copyBirth };
-  return { paths, stored, rejoin, acceptsLoss, ...found };
+  return { paths, stored, rejoin, ...found };
 }
 
 /**
  * Returns the creation time of `member/` if it differs from the recorded one, which shows that the
- * directory is a copy. Records it at the first start, and when an operator has accepted the data.
+ * directory is a copy. Records it at the first start, and with --force-new-cluster.
  */
-async function birthOfCopy(
-  { disk, paths, logger }: Opening,
-  isAccepted: boolean,
-): Promise<string | undefined> {
+async function birthOfCopy({
+  disk,
+  paths,
+  logger,
+  forceNewCluster,
+}: Opening): Promise<string | undefined> {
   const birth = await disk.birthOf?.(paths.member);
   if (birth === undefined) return undefined;
   const recorded = (await readWhole(disk, paths.birth))?.toString();
   if (recorded === birth) return undefined;
-  if (recorded && !isAccepted) {
+  if (recorded && !forceNewCluster) {
     logger.info("this data directory is a copy; its peers must confirm that it is current");
     return birth;
   }

@@ -28,9 +28,7 @@ import {
   type ForeignWalFacts,
   hasServed,
   haveOthersQuorum,
-  incarnationToJoin,
   isElectionSettled,
-  isTooEarlyToJoin,
   type LostWalFacts,
   type ReadableFacts,
   worksWithout,
@@ -40,7 +38,6 @@ import { WalCorrupt, walExists } from "#wal";
 import { compressImported } from "../core/store/compress-imported.ts";
 import { LocalStore } from "../core/store/local-store.ts";
 import { knownLoss } from "./abandon-log.ts";
-import { unusedConsent } from "./consent.ts";
 import { ForeignWal } from "./foreign-wal.ts";
 import { LogLost, type RaftLogFound, readRaftLog, StoreBehindLog } from "./log-recovery.ts";
 import { openStore } from "./open-store.ts";
@@ -62,9 +59,7 @@ export async function openDirectory(
   keptEvents: EventLog | undefined,
 ): Promise<Opening> {
   const { disk, clock, dataDirectory, walDirectory, keptMinorVersion } = options;
-  const note = await resumeRejoin(disk, dataDirectory, walDirectory);
-  // An operator takes back the choice of an incarnation by removing the flag.
-  const rejoin = note && { ...note, incarnation: options.joinIncarnation && note.incarnation };
+  const rejoin = await resumeRejoin(disk, dataDirectory, walDirectory);
   const paths = await openDataDirectory(disk, dataDirectory, walDirectory);
   if (rejoin !== undefined && keptMinorVersion !== undefined) {
     await writeCompat(disk, paths.root, keptMinorVersion);
@@ -73,8 +68,7 @@ export async function openDirectory(
   const eventLog = keptEvents ?? (await EventLog.open({ ...options, path: paths.eventLog }));
   const { logSegmentBytes: segmentBytes } = options.settings;
   const walOptions = segmentBytes === undefined ? { clock } : { clock, segmentBytes };
-  const consent = await unusedConsent(options, paths);
-  return { ...options, ...consent, forceNewCluster: isForced, paths, rejoin, eventLog, walOptions };
+  return { ...options, forceNewCluster: isForced, paths, rejoin, eventLog, walOptions };
 }
 
 async function isForceDue(
@@ -110,12 +104,11 @@ export async function gather(
     // Open the store before the WAL, so that a disk too small for both gives an error, not a crash.
     recovery = await withStore(opening);
     const found = await readDiskFacts(recovery);
-    const isChanging = incarnationToJoin(found) !== undefined;
-    const log = isChanging ? undefined : await readLogOf(recovery, found);
+    const log = await readLogOf(recovery, found);
     const restoredAs = isFirstRunOfRestore(found) ? log?.metadata.clusterId : undefined;
-    const mustAsk = isChanging || found.isForced || restoredAs !== undefined;
+    const mustAsk = found.isForced || restoredAs !== undefined;
     const reports = mustAsk ? await askPeers(recovery, found) : [];
-    const isEmpty = !isChanging && !found.hasWal && found.rejoin === undefined;
+    const isEmpty = !found.hasWal && found.rejoin === undefined;
     const responses = isEmpty && queryForEmptyStart ? await queryForEmptyStart() : NO_RESPONSES;
     const known = found.known ?? (log && (await peersInPlaceOfFile(recovery, log)));
     const self = { name, restoredAs, peerUrls: discovery?.peerUrls ?? [], wallMs: clock.wallMs() };
@@ -126,13 +119,10 @@ export async function gather(
     // An earlier start crashed while moving a bad WAL aside; the remaining segments are useless.
     const isLeftover = cause instanceof StoreBehindLog && recordedLoss !== undefined;
     if (!(isLeftover || cause instanceof WalCorrupt || cause instanceof LogLost)) throw cause;
-    // Do not replace the member under --force-new-cluster, which leaves no cluster to rejoin, or
-    // under --accept-rollback, which must keep the existing data.
-    const mayReplace = !opening.forceNewCluster && !opening.acceptsRollback && !isWalNew;
+    // Do not replace the member under --force-new-cluster, which leaves no cluster to rejoin.
+    const mayReplace = !opening.forceNewCluster && !isWalNew;
     const known = await readPeers(disk, paths);
-    const wanted = opening.joinIncarnation ?? known?.incarnation;
-    const isAccepted = recordedLoss !== undefined || wanted !== known?.incarnation;
-    const mayReturn = cause instanceof LogLost && !isAccepted;
+    const mayReturn = cause instanceof LogLost && recordedLoss === undefined;
     const reports =
       mayReplace && mayReturn && known !== undefined && haveOthersQuorum(known)
         ? await queryPeersUntil(opening, known.members, (all) => worksWithout(known, all))
@@ -204,7 +194,7 @@ async function openLocalStore(
 }
 
 async function readDiskFacts(recovery: Recovery): Promise<DiskFacts> {
-  const { disk, paths, rejoin, discovery, forceNewCluster: isForced } = recovery;
+  const { disk, paths, rejoin, forceNewCluster: isForced } = recovery;
   const { backend, machine, store } = recovery.local;
   const known = await readPeers(disk, paths);
   const lineage = isForced
@@ -218,8 +208,6 @@ async function readDiskFacts(recovery: Recovery): Promise<DiskFacts> {
     own: machine.incarnation ?? known?.incarnation,
     lineage,
     rejoin,
-    wanted: discovery && recovery.joinIncarnation,
-    mayBeLeftOver: recovery.hadJoinFlag || known === undefined,
     isForced,
   };
 }
@@ -266,8 +254,7 @@ async function peersInPlaceOfFile(
 
 function askPeers(recovery: Recovery, found: DiskFacts): Promise<PeerReport[]> {
   const { knownMembers, known, isForced } = found;
-  const wanted = incarnationToJoin(found);
   const isEnough = (all: readonly PeerReport[]): boolean =>
-    isForced ? isElectionSettled(all, known?.clusterId) : !isTooEarlyToJoin(all, wanted);
+    !isForced || isElectionSettled(all, known?.clusterId);
   return queryPeersUntil(recovery, knownMembers, isEnough);
 }

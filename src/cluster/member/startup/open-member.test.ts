@@ -49,7 +49,7 @@ function optionsOf(backend: MemoryBackend, timers: Timers): OpenMemberOptions {
     openBackend: () => Promise.resolve(backend),
     settings: MEMBER_SETTINGS,
     ...{ name: "m1", clientUrls: [], clusterToken: "", serverVersion: "3.7.1" },
-    ...{ forceNewCluster: false, acceptsRollback: false, witnessDirectory: undefined },
+    ...{ forceNewCluster: false, witnessDirectory: undefined },
     progressIntervalMs: 600_000,
     ...{ startMode: unreached, openNetwork: unreached },
     ...{ onFatal: unreached, onReplaced: unreached, onRemoved: unreached },

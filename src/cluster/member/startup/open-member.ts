@@ -6,7 +6,7 @@
  *            between two attempts changes nothing.
  */
 import { assert } from "#base";
-import { DataDirectoryError, entryName, findEtcdStore, writeRejoin } from "#datadir";
+import { DataDirectoryError, findEtcdStore, writeRejoin } from "#datadir";
 import type { EventLog } from "#integrity";
 import { sleep } from "#io";
 import type { PeerReport } from "#peer-api";
@@ -19,7 +19,6 @@ import {
 import type { RaftMember } from "../raft-member.ts";
 import { abandonLog } from "./abandon-log.ts";
 import { type Assembled, create, resume } from "./assemble.ts";
-import { markConsentUsed } from "./consent.ts";
 import { warnOfSilentPeers } from "./force-new-cluster.ts";
 import { gather, type Gathered, openDirectory } from "./gather.ts";
 import type { Opening, OpenMemberOptions } from "./options.ts";
@@ -60,10 +59,7 @@ export async function openMember(
   const facts = await gather(opening, isWalNew);
   let outcome: Assembled | Repeat | undefined;
   try {
-    const decision = decideStart(facts);
-    if (["resume", "wait", "rejoin", "empty"].includes(decision.kind))
-      await markConsentUsed(options, opening.paths);
-    outcome = await act(opening, facts, decision);
+    outcome = await act(opening, facts, decideStart(facts));
   } finally {
     if (outcome?.kind !== "assembled") {
       if (facts.kind === "readable") await facts.recovery.local.close(true);
@@ -99,33 +95,11 @@ async function act(
   }
   assert(facts.kind === "readable", "a member must not go on with a lost WAL");
   if (facts.isForced) warnOfSilentPeers(logger, facts, facts.reports);
-  const { wanted, own } = facts;
-  if (wanted !== undefined && own === undefined && decision.kind !== "change-incarnation") {
-    logger.warn(
-      "this member has not joined the incarnation of --join-incarnation yet, and waits for a " +
-        "leader of that incarnation",
-      { incarnation: wanted },
-    );
-  }
   switch (decision.kind) {
-    case "change-incarnation":
-      await writeRejoin(disk, paths.root, decision.note, decision.permit, facts.lineage);
-      logger.warn("moving this member's data aside to join another incarnation", {
-        "old-incarnation": own,
-        incarnation: wanted,
-        path: `${paths.root}/${entryName("quarantinedMember", decision.note.label)}`,
-      });
-      return { kind: "rejoin-recorded" };
     case "wait":
       await waitForPeers(facts, decision.reason);
       return resume(facts, undefined);
     case "resume":
-      if (wanted !== undefined && wanted === own) {
-        logger.warn(
-          "ignoring --join-incarnation: this member already belongs to that incarnation; remove " +
-            "the flag. To choose between two timelines, run `holdfast disaster`",
-        );
-      }
       return resume(facts, decision.force);
     case "rejoin":
       return create(facts, decision.force, { kind: "join", ...decision.rejoin });

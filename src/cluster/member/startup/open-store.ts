@@ -65,8 +65,7 @@ async function open(options: OpenStoreOptions): Promise<LocalStore> {
     if (hasLog) await refuseForeignWal(options, backend);
     if (hasLog && backend.applied.index === 0) await refuseUncomparableWal(options);
     if (hasLog) await checkStoreReachesWal(disk, paths.wal, backend.applied.index);
-    const isForced = options.forceNewCluster || options.acceptsRollback;
-    if (hasLog && isForced && backend.applied.index === 0) await checkWhole(options);
+    if (hasLog && options.forceNewCluster && backend.applied.index === 0) await checkWhole(options);
     return await options.openStore(backend);
   } catch (error) {
     await backend.close();
@@ -93,17 +92,14 @@ async function refuseUncomparableWal({ disk, paths }: OpenStoreOptions): Promise
 
 /**
  * Refuses a forced start with an empty store and an incomplete WAL. --force-new-cluster would start
- * an empty cluster under the old ID, and --accept-rollback would vote as if it had never had data.
+ * an empty cluster under the old ID.
  */
-async function checkWhole({ disk, paths, forceNewCluster }: OpenStoreOptions): Promise<void> {
+async function checkWhole({ disk, paths }: OpenStoreOptions): Promise<void> {
   if (await isWalComplete(disk, paths)) return;
-  const [what, way] = forceNewCluster
-    ? ["--force-new-cluster", "use the flag on another member"]
-    : ["--accept-rollback", "start without the flag to rejoin the others"];
   throw new DataDirectoryError(
-    `${what} needs data, but the store in ${paths.store} is empty and the WAL in ${paths.wal} is ` +
-      `incomplete; ${way}, or put back a copy of the whole data directory (files that were moved ` +
-      "aside are named *.damaged-*)",
+    `--force-new-cluster needs data, but the store in ${paths.store} is empty and the WAL in ` +
+      `${paths.wal} is incomplete; use the flag on another member, or put back a copy of the ` +
+      "whole data directory (files that were moved aside are named *.damaged-*)",
   );
 }
 

@@ -30,16 +30,12 @@ export interface OpenMemberOptions
     related: readonly PeerReport[],
   ) => Promise<StartMode | { readonly kind: "version-adopted" }>;
   readonly clusterToken: string;
-  /** The cluster incarnation to join. Data of any other incarnation is moved aside. */
-  readonly joinIncarnation?: string | undefined;
   /** Removes all other members from the cluster, keeping everything that was committed. */
   readonly forceNewCluster: boolean;
   /** Opens a store for inspection, even on a full disk. Defaults to `openBackend`. */
   readonly openReadOnly?: (directory: string) => Promise<Backend>;
   /** A directory on another volume, where this member's boot epoch is also recorded. */
   readonly witnessDirectory: string | undefined;
-  /** Whether to start even after a disk rollback, accepting the loss of the rolled-back writes. */
-  readonly acceptsRollback: boolean;
 }
 
 /**
@@ -49,8 +45,6 @@ export interface OpenMemberOptions
 export interface Opening extends OpenMemberOptions {
   readonly paths: DataDirectory;
   readonly rejoin: Rejoin | undefined;
-  /** Whether the directory records that its previous start had the same --join-incarnation. */
-  readonly hadJoinFlag: boolean;
   readonly eventLog: EventLog;
   readonly walOptions: WalOptions;
 }

@@ -32,8 +32,6 @@ const EMPTY = {
   related: [],
 };
 const RAN = { hasWal: true, appliedIndex: 7, own: "a", known };
-const WANTS = { wanted: "b", reports: [leader] };
-const REPLACED = { ...WANTS, rejoin: { recovery: "replace" } };
 const FORCED = { ...RAN, isForced: true };
 const LOST = { kind: "wal-lost", cause: new Error("corrupt"), known, mayReplace: true };
 const follower = { ...leader, id: 3n, isLeader: false };
@@ -41,7 +39,6 @@ const MISSING = { ...LOST, mayReturn: true };
 const RESTORED = { hasWal: true, appliedIndex: 3, restoredAs: 9n };
 const earlier = { ...follower, origin: "restored" };
 const awaiting = { ...earlier, members: members.with(0, { ...members[0], clientUrls: [] }) };
-const CHANGE = "change-incarnation incarnation-a";
 
 const CASES: [string, object, string][] = [
   ["an empty directory", {}, "empty configured"],
@@ -93,36 +90,19 @@ const CASES: [string, object, string][] = [
     { ...FORCED, reports: [{ ...leader, clusterId: 8n }] },
     "resume forced",
   ],
-  ["data of the wanted incarnation", { ...RAN, wanted: "a" }, "resume"],
-  ["data of another incarnation", { ...RAN, ...WANTS }, CHANGE],
-  ["an incarnation that no peer has", { ...RAN, ...WANTS, wanted: "c" }, "exit"],
-  ["another incarnation, WAL lost", { ...RAN, ...WANTS, hasWal: false }, CHANGE],
-  ["another incarnation, store lost", { ...RAN, ...WANTS, appliedIndex: 0 }, CHANGE],
+  ["data beside another incarnation", { ...RAN, reports: [leader] }, "resume"],
+  ["data that was just moved aside", { rejoin: { recovery: "replace" } }, "rejoin"],
   [
-    "data without an incarnation",
-    { ...RAN, ...WANTS, own: undefined },
-    "change-incarnation incarnation-unknown",
-  ],
-  ["an empty directory and a wanted incarnation", WANTS, "change-incarnation empty"],
-  ["data that was just moved aside", REPLACED, "rejoin"],
-  ["a replacement that is still awaited", { ...REPLACED, known }, "change-incarnation empty"],
-  [
-    "a rejoin under the old ID that is under way",
-    { ...WANTS, rejoin: { recovery: "accept-loss" }, known, hasWal: true },
+    "a rejoin that is under way",
+    { rejoin: { recovery: "replace" }, known, hasWal: true },
     "resume",
   ],
-  [
-    "a rejoin that is under way, and a new choice",
-    { ...WANTS, rejoin: { recovery: "accept-loss", incarnation: "a" }, known, hasWal: true },
-    "change-incarnation empty",
-  ],
-  ["a rejoin into another incarnation", { ...RAN, ...WANTS, rejoin: {} }, CHANGE],
 ];
 
 for (const [name, facts, wanted] of CASES) {
   test(`decideStart: ${name} → ${wanted}`, () => {
-    const { kind, how, note, force } = decideStart({ ...EMPTY, ...facts });
-    const words = [kind, how?.kind, note?.label.replace(/^\w+-/, ""), force && "forced"];
+    const { kind, how, force } = decideStart({ ...EMPTY, ...facts });
+    const words = [kind, how?.kind, force && "forced"];
     assert.equal(words.filter(Boolean).join(" "), wanted);
   });
 }

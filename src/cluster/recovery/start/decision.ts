@@ -9,7 +9,6 @@ import { quorumSize } from "#quorum";
 import { type ForeignWalFacts, planRejoin } from "./added-again.ts";
 import { decideEmptyStart, type EmptyStart, type EmptyStartFacts } from "./empty-start.ts";
 import { permitToForce } from "./force-check.ts";
-import { planJoinIncarnation } from "./join-incarnation.ts";
 import { reasonToDelay } from "./repeated-restore.ts";
 import { areQuorum, holdsData } from "./reports.ts";
 
@@ -20,14 +19,13 @@ export interface LostWalFacts {
   /** The contents of peers.json. */
   readonly known: KnownPeers | undefined;
   /**
-   * Whether the WAL may be replaced. False with --force-new-cluster or --accept-rollback, and if it
-   * was already replaced during this start.
+   * Whether the WAL may be replaced. False with --force-new-cluster, and if it was already
+   * replaced during this start.
    */
   readonly mayReplace: boolean;
   /**
    * Whether the WAL may still exist, hidden by a wrong --wal-dir or a missing mount. False if it is
-   * corrupt, if its loss is already recorded, or if --join-incarnation specifies another
-   * incarnation.
+   * corrupt, or if its loss is already recorded.
    */
   readonly mayReturn: boolean;
   /** The peers' reports. Peers are queried only if `mayReturn` is true. */
@@ -47,10 +45,6 @@ export interface DiskFacts {
   readonly lineage: Lineage;
   /** A rejoin that was begun earlier. The old data has been moved aside. */
   readonly rejoin: Rejoin | undefined;
-  /** The incarnation ID given with --join-incarnation. */
-  readonly wanted: string | undefined;
-  /** False if the directory shows that its previous start did not have that flag. */
-  readonly mayBeLeftOver: boolean;
   /** Whether --force-new-cluster is given, and is not just left over from an earlier use. */
   readonly isForced: boolean;
 }
@@ -62,10 +56,7 @@ export interface ReadableFacts extends DiskFacts, EmptyStartFacts {
   readonly wallMs: number;
   /** The cluster ID, if the member was restored into a multi-member cluster and has not run yet. */
   readonly restoredAs: bigint | undefined;
-  /**
-   * The peers' reports. Peers are queried only if `restoredAs` is set, or if --force-new-cluster or
-   * --join-incarnation is given.
-   */
+  /** The peers' reports. Peers are queried only if `restoredAs` or `isForced` is set. */
   readonly reports: readonly PeerReport[];
 }
 
@@ -73,8 +64,6 @@ export type StartDecision =
   | { readonly kind: "exit"; readonly error: Error }
   /** Moves store and WAL aside. The member then waits for a leader to replace it. */
   | { readonly kind: "replace-wal"; readonly cause: Error; readonly known: KnownPeers }
-  /** Records that the data must be moved aside, so that the member can join another incarnation. */
-  | { readonly kind: "change-incarnation"; readonly note: Rejoin; readonly permit: Permit }
   /** The store and the WAL belong to different members. Records that both must be moved aside. */
   | { readonly kind: "replace-both"; readonly note: Rejoin; readonly permit: Permit }
   /** Starts with the existing data. With `force`, first removes all other members. */
@@ -97,13 +86,6 @@ export function decideStart(facts: LostWalFacts | ForeignWalFacts | ReadableFact
   const force = facts.isForced ? permitToForce(cluster, lineage, reports) : undefined;
   if (force instanceof DataDirectoryError) return { kind: "exit", error: force };
 
-  const wanted = incarnationToJoin(facts);
-  if (wanted !== undefined) {
-    const hasData = facts.appliedIndex > 0 || own !== undefined;
-    const plan = planJoinIncarnation({ ...facts, wanted, hasData }, reports);
-    if (plan instanceof DataDirectoryError) return { kind: "exit", error: plan };
-    return { kind: "change-incarnation", ...plan };
-  }
   const reason = force ? undefined : reasonToDelay(facts.restoredAs, facts.peerUrls, reports);
   if (reason !== undefined) return { kind: "wait", reason };
   if (facts.hasWal) return { kind: "resume", force };
@@ -135,17 +117,6 @@ function decideLostWal(facts: LostWalFacts): StartDecision {
 export function worksWithout({ id, clusterId }: KnownPeers, all: readonly PeerReport[]): boolean {
   const others = all.filter((report) => report.clusterId === clusterId && report.id !== id);
   return areQuorum(others.filter((report) => report.leader !== 0n || holdsData(report)));
-}
-
-/** The value of --join-incarnation, unless the member has that incarnation or is joining it. */
-export function incarnationToJoin({ own, wanted, known, rejoin }: DiskFacts): string | undefined {
-  // If the member is still waiting for the cluster to replace it, do not treat its rejoin as under
-  // way. The caller then queries the peers again, because they may have lost the quorum that a
-  // replacement needs.
-  const isWaiting = rejoin?.recovery === "replace" && known !== undefined;
-  const isSameChoice = (rejoin?.incarnation ?? wanted) === wanted;
-  const isUnderway = rejoin !== undefined && own === undefined && !isWaiting && isSameChoice;
-  return wanted === own || isUnderway ? undefined : wanted;
 }
 
 export function haveOthersQuorum({ id, members }: KnownPeers): boolean {

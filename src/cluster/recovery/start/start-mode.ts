@@ -21,7 +21,7 @@ export interface JoinMode {
   readonly id: bigint;
   readonly members: readonly PeerMember[];
   /** Set if the member has served under `id` before and lost its data; see `Rejoin.recovery`. */
-  readonly recovery?: "replace" | "accept-loss";
+  readonly recovery?: "replace";
   /** If the member is a learner that was added to replace another member, the old member's ID. */
   readonly replaces?: bigint;
   /**

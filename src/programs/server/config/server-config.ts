@@ -66,12 +66,6 @@ export function resolveConfig(given: Settings): Resolved {
   checkLimits(flags, warnings);
   checkGates(flags["feature-gates"], warnings);
   checkTls(config, warnings);
-  checkJoinIncarnation(flags, warnings);
-  if (flags["accept-rollback"]) {
-    warnings.push(
-      "--accept-rollback disables rollback detection; remove it once the member has started",
-    );
-  }
   if (flags["unsafe-no-fsync"]) {
     warnings.push("--unsafe-no-fsync is set: a power failure will lose acknowledged writes");
   }
@@ -277,19 +271,4 @@ function checkGates(text: string, warnings: string[]): void {
       );
     }
   }
-}
-
-function checkJoinIncarnation(flags: ServerConfig["flags"], warnings: string[]): void {
-  const wanted = flags["join-incarnation"];
-  if (wanted === "") return;
-  if (!/^[0-9a-f]{16}$/.test(wanted)) {
-    throw new ConfigError(`--join-incarnation must be 16 lowercase hex digits, not "${wanted}"`);
-  }
-  if (flags["force-new-cluster"] || flags["accept-rollback"]) {
-    throw new ConfigError(
-      "--join-incarnation moves this member's data aside, while --force-new-cluster and " +
-        "--accept-rollback keep it; use only one of them",
-    );
-  }
-  warnings.push("--join-incarnation may move data aside; remove it once the member has joined");
 }

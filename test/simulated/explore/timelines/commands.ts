@@ -18,14 +18,13 @@ import {
   type Log,
   REVISION_BUMP,
 } from "./log.ts";
-import { peersOf, replacement } from "./members.ts";
+import { peersOf } from "./members.ts";
 import { areSeparate, isBeyondComparison } from "./promises.ts";
-import { commit, isRunning, lists, quorumOf, type Sight, sightOf } from "./raft.ts";
+import { commit, isRunning, quorumOf, type Sight, sightOf } from "./raft.ts";
 import { backupOf, hostReports, lineageOn, otherHosts, peerReport, responds } from "./reports.ts";
 import { startOf } from "./start.ts";
 import {
   CLIENT_WRITES,
-  emptied,
   hasData,
   type Holder,
   type Host,
@@ -214,32 +213,4 @@ export function forceNewCluster({ hosts }: Sight, host: Holder): Move[] {
       breach: isSilent ? "--force-new-cluster ignores a running member's writes" : undefined,
     },
   ];
-}
-
-export function acceptRollback(sight: Sight, host: Holder): Move[] {
-  if (!host.data.isQuarantined) return [];
-  return peersOf(sight, host)
-    .filter((peer) => quorumOf(sight, peer)?.[0] === peer && lists(peer, host))
-    .flatMap((leader) => replacement(host, leader, true));
-}
-
-/** The flag is the operator's consent to discard all that the member has. */
-export function joinIncarnation(sight: Sight, host: Holder): Move[] {
-  const {
-    name,
-    data: { log },
-  } = host;
-  const others = sight.hosts.filter(isRunning).filter(({ data }) => !isOneCluster(log, data.log));
-  const reports = others.map((one) => peerReport(sight, one));
-  return others.flatMap(({ data: { log: theirs } }) => {
-    const wanted = theirs.cluster.incarnation;
-    const start = startOf(host, { wanted, reports });
-    if (start.kind !== "change-incarnation") return [];
-    const { note, permit } = start;
-    const next =
-      note.recovery === "accept-loss" ? started(host, theirs, note.id.toString(16)) : emptied(host);
-    const isPrunable = host.hasGate && !covers(theirs, log) && !permit.losesWrites;
-    const breach = isPrunable ? "the only copy of a write may be pruned" : undefined;
-    return [{ text: `${name} starts with --join-incarnation=${wanted}`, hosts: [next], breach }];
-  });
 }

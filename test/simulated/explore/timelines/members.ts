@@ -106,7 +106,7 @@ function meet(sight: Sight, host: Holder, peer: Holder): Move[] {
     return [{ text, hosts: [next], breach: checkStop(sight, host, next) }];
   }
   if (quorumOf(sight, peer)?.[0] !== peer || !lists(peer, host)) return [];
-  if (data.isQuarantined) return replacement(host, peer, false);
+  if (data.isQuarantined) return replacement(host, peer);
   if (data.log === theirs) return [];
   const text = `${peer.name} sends entries to ${name}`;
   if (isPrefix(data.log, theirs))
@@ -137,15 +137,13 @@ function register(sight: Sight, host: Holder, peer: Holder): Move {
   return { text: `${host.name} finds itself added again`, hosts: [emptied(host)], breach };
 }
 
-/** A quarantined member asks to be replaced. `isAccepted`: it was given --accept-rollback. */
-export function replacement(host: Holder, leader: Holder, isAccepted: boolean): Move[] {
+/** A quarantined member asks to be replaced. */
+function replacement(host: Holder, leader: Holder): Move[] {
   const own = lineageOn(host);
-  if (own === undefined && !isAccepted) return [];
-  if (permitToDiscard(own, lineageOn(leader), "allow", isAccepted ? own : undefined) === undefined)
+  if (own === undefined || permitToDiscard(own, lineageOn(leader), "allow") === undefined)
     return [];
-  const text = `${leader.name} replaces ${host.name}${isAccepted ? ", which has --accept-rollback" : ""}`;
-  const breach = isAccepted ? undefined : checkLeaving(host, [leader], "diverged");
-  return [{ text, hosts: [emptied(host)], breach }];
+  const breach = checkLeaving(host, [leader], "diverged");
+  return [{ text: `${leader.name} replaces ${host.name}`, hosts: [emptied(host)], breach }];
 }
 
 function rejoin(sight: Sight, host: Holder): Move[] {

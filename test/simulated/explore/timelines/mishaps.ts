@@ -1,15 +1,7 @@
 /** Everything that counts against the bound on mishaps. Crashes and partitions are unbounded. */
 import { quorumSize } from "#quorum";
 import { readRecord } from "../../../../src/cluster/fleet/record.ts";
-import {
-  acceptRollback,
-  disaster,
-  forceNewCluster,
-  joinIncarnation,
-  recoverStopped,
-  restores,
-  undoRecovery,
-} from "./commands.ts";
+import { disaster, forceNewCluster, recoverStopped, restores, undoRecovery } from "./commands.ts";
 import { append, covers, type Log, newCluster, writeTo } from "./log.ts";
 import { peersOf } from "./members.ts";
 import { commit, isRunning, lists, type Sight, sightOf } from "./raft.ts";
@@ -234,6 +226,4 @@ export const MISHAPS = {
   "returning-volume": returningVolumes,
   "empty-start": emptyStarts,
   "force-new-cluster": (now) => onAnyHost(now, false, forceNewCluster),
-  "accept-rollback": (now) => onAnyHost(now, false, acceptRollback),
-  "join-incarnation": (now) => onAnyHost(now, false, joinIncarnation),
 } satisfies Record<string, (now: Situation) => Move[]>;

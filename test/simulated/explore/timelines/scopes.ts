@@ -29,7 +29,6 @@ function upTo(mishaps: number, writes: number, changes: number, uploads = 0): Bo
 }
 
 const FLEET: readonly Mishap[] = ["wipe", "rollback", "wrong-join", "disaster"];
-const FLAGS: readonly Mishap[] = ["force-new-cluster", "accept-rollback", "join-incarnation"];
 
 const SCOPES: readonly Scope[] = [
   {
@@ -138,7 +137,7 @@ const SCOPES: readonly Scope[] = [
     name: "no-agents",
     voters: "abc",
     withoutAgent: "abc",
-    mishaps: ["rollback", "empty-start", ...FLAGS],
+    mishaps: ["rollback", "empty-start", "force-new-cluster"],
     small: upTo(2, 1, 0),
     large: upTo(2, 2, 1),
   },
@@ -147,7 +146,7 @@ const SCOPES: readonly Scope[] = [
     voters: "abc",
     empty: "d",
     withoutAgent: "ab",
-    mishaps: ["rollback", "disaster", ...FLAGS],
+    mishaps: ["rollback", "disaster", "force-new-cluster"],
     small: upTo(1, 1, 0),
     large: upTo(1, 2, 1),
   },

@@ -21,8 +21,7 @@ export function startOf({ name, data }: Host, given: Partial<ReadableFacts>): St
     knownMembers: members,
     own: data?.log.cluster.incarnation,
     lineage: data ? lineageOf(data.log) : EMPTY_LINEAGE,
-    mayBeLeftOver: false,
-    ...{ rejoin: undefined, wanted: undefined, isForced: false, reports: [], bootstrap: undefined },
+    ...{ rejoin: undefined, isForced: false, reports: [], bootstrap: undefined },
     related: [],
     ...given,
   });

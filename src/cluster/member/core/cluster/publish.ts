@@ -14,8 +14,6 @@ export interface PublishOptions {
   readonly attributes: MemberAttributes;
   /** Hash of this member's --initial-cluster-token, which the cluster records. */
   readonly tokenId: string | undefined;
-  /** Whether this start has --join-incarnation, which the cluster records too. */
-  readonly hasJoinFlag: boolean;
   readonly proposer: Pick<Proposer, "propose">;
   readonly snapshots: { readonly isArriving: boolean };
   readonly timers: Timers;
@@ -32,7 +30,6 @@ export async function publish(options: PublishOptions): Promise<boolean> {
     memberId: id,
     attributes,
     ...(tokenId && { tokenId }),
-    joinFlags: `${options.hasJoinFlag ? "+" : "-"}${formatId(id)}`,
   } as const;
   for (let isFirst = true; ; isFirst = false) {
     const error = await new Promise<EtcdError | undefined>((resolve) =>

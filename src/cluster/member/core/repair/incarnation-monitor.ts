@@ -146,8 +146,7 @@ export class IncarnationMonitor {
 
   /**
    * Handles a peer's report that this member's ID was removed. Calls `removed`, unless the removal
-   * was in another cluster incarnation: one that lists this member's peer URLs under a newer ID, or
-   * one that an operator is moving this member away from.
+   * was in another cluster incarnation, which lists this member's peer URLs under a newer ID.
    */
   checkRemoval(removed: () => void): void {
     const { own, filter } = this.#options;
@@ -157,8 +156,7 @@ export class IncarnationMonitor {
   }
 
   #startQuery(then?: () => void): void {
-    const { logger, filter } = this.#options;
-    const { awaited } = filter;
+    const { logger } = this.#options;
     this.#isQuerying = true;
     this.#hasRefusedOrigin = false;
     this.#afterQuery = then;
@@ -166,16 +164,8 @@ export class IncarnationMonitor {
       .catch((error: unknown) => logger.warn("cannot rejoin yet", { error: errorText(error) }))
       .finally(() => {
         this.#isQuerying = false;
-        if (this.#mayBeRemoved(awaited) && !this.#isDone) this.#afterQuery?.();
+        if (this.#relistedBy === undefined && !this.#isDone) this.#afterQuery?.();
       });
-  }
-
-  #mayBeRemoved(awaited: string | undefined): boolean {
-    const { id } = this.#options;
-    if (awaited === undefined) return this.#relistedBy === undefined;
-    return this.#foreign.some(
-      (one) => one.incarnation === awaited && one.members.every((row) => row.id !== id),
-    );
   }
 
   async #queryPeers(): Promise<void> {
@@ -195,8 +185,7 @@ export class IncarnationMonitor {
       const row = rowAt(one, discovery.peerUrls);
       return row === undefined ? one.replacing.length > 0 : row.id !== self;
     })?.incarnation;
-    const allowed = reports.filter(({ incarnation }) => filter.mayJoin(incarnation));
-    const candidates = own() === undefined ? allowed : this.#foreign;
+    const candidates = own() === undefined ? reports : this.#foreign;
     await this.#rejoinIfEmpty(candidates, discovery.peerUrls);
   }
 

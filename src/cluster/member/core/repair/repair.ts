@@ -58,7 +58,7 @@ export class Repair {
 
   constructor(options: RepairOptions) {
     this.#options = options;
-    const filter = new IncarnationFilter({ ...options, chosen: options.boot.rejoin?.incarnation });
+    const filter = new IncarnationFilter(options);
     const onRemoved = (): void => this.checkRemoval(options.onRemoved);
     const forks = new ForkMonitor(options);
     const addTimeline = (message: Message): boolean => this.#addTimeline(message);

@@ -22,7 +22,6 @@ async function setUp({
   disk = new SimulatedDisk(),
   mayRespond = false,
   leaderHas = "a:9",
-  acceptsLoss = false,
   releases = new Map<bigint, PeerRelease>(),
 } = {}) {
   const clock = new ManualTime();
@@ -40,7 +39,6 @@ async function setUp({
       watermarks: [],
       rejoin: undefined,
       witness: undefined,
-      acceptsLoss,
     },
     knownPeers,
     settings: {
@@ -149,9 +147,8 @@ test("RollbackRecovery: a repeated handshake is not answered before the peer's n
 });
 
 /**
- * Regression: with all members restored from copies of different ages, the log advised waiting, and
- * later starting the newest member with --accept-rollback, although possibly no peer can detect
- * that member's rollback.
+ * Regression: with all members restored from copies of different ages, the log advised waiting,
+ * although possibly no peer could detect the rollback of the newest one.
  */
 test("RollbackRecovery: the replacement is reported as blocked if peers respond but stay without a leader", async () => {
   const { recovery, tick } = await setUp({ voters: [2n, 3n] });
@@ -191,12 +188,10 @@ test("RollbackRecovery: a starting member does not wait for peers known to be et
 });
 
 test("RollbackRecovery: the leader lacks a write → no replacement is requested without an operator's consent", async () => {
-  for (const acceptsLoss of [false, true]) {
-    const { recovery, tick } = await setUp({ leaderHas: "a:4 b:9", acceptsLoss });
-    recovery.detector.prove({ reason: "rolled-back", evidence: "a peer knows a later start" });
-    const told: string[] = [];
-    for (let ms = 0; ms < 6_000; ms += REPLACE_RETRY_MS) told.push(...(await tick()));
-    assert.deepEqual(told, acceptsLoss ? ["asked", "replaced"] : []);
-    assert.equal(recovery.blockage, acceptsLoss ? undefined : "uncovered");
-  }
+  const { recovery, tick } = await setUp({ leaderHas: "a:4 b:9" });
+  recovery.detector.prove({ reason: "rolled-back", evidence: "a peer knows a later start" });
+  const told: string[] = [];
+  for (let ms = 0; ms < 6_000; ms += REPLACE_RETRY_MS) told.push(...(await tick()));
+  assert.deepEqual(told, []);
+  assert.equal(recovery.blockage, "uncovered");
 });

@@ -70,8 +70,6 @@ export interface BootState {
   readonly stored: StoredBootEpoch;
   readonly watermarks: readonly Watermark[];
   readonly rejoin: Rejoin | undefined;
-  /** Whether an operator has agreed to discard the writes that the member has at this start. */
-  readonly acceptsLoss?: boolean;
   /** If the directory is a copy that no leader has vouched for yet, its creation time. */
   readonly copyBirth?: string | undefined;
   /** The writes in the WAL, if the WAL survived the loss of its data directory. */
@@ -99,7 +97,7 @@ export interface RollbackRecoveryOptions
   readonly driver: Pick<Driver, "enterTerm" | "forgetPromises" | "sendHeartbeats">;
   readonly raft: Omit<RollbackDetectorView, "votedTerm"> &
     Pick<RaftStatus, "unappliedChanges" | "vote">;
-  readonly filter: Pick<IncarnationFilter, "mayBeForeign" | "mayJoin" | "of">;
+  readonly filter: Pick<IncarnationFilter, "mayBeForeign">;
   /** Attaches this member's incarnation and timeline to a handshake. */
   readonly addTimeline: (message: Message) => void;
   readonly state: CurrentState<"alarmSet" | "machine">;
@@ -119,8 +117,6 @@ export class RollbackRecovery {
   readonly witness: WitnessFile | undefined;
   readonly #rejoin: RejoinCompletion;
   readonly #startedAtMs: number;
-  /** The writes that an operator has agreed to discard. */
-  readonly #shown: Lineage | undefined;
   #copyBirth: string | undefined;
   #state: RecoveryState = { name: "healthy" };
   #nowMs: number;
@@ -139,7 +135,6 @@ export class RollbackRecovery {
     const nowMs = clock.monotonicMs();
     this.#nowMs = nowMs;
     this.#startedAtMs = nowMs;
-    this.#shown = boot.acceptsLoss === true ? options.writes.all().logged : undefined;
     this.#bootEpoch = withBoot(boot.stored, raft.lastIndex);
     const view = (): RollbackDetectorView => this.#view();
     this.#copyBirth = boot.copyBirth;
@@ -318,8 +313,7 @@ export class RollbackRecovery {
       const evidence =
         `log diverges at index ${index}: its entry is from term ${ownTerm}, but the leader's ` +
         `entry is from term ${term}`;
-      const reason = this.detector.isLossAccepted ? "overruled" : "diverged";
-      this.detector.prove({ reason, evidence });
+      this.detector.prove({ reason: "diverged", evidence });
     }
   }
 
@@ -418,7 +412,7 @@ export class RollbackRecovery {
         await this.#writeEpoch(withLoss(this.#bootEpoch, state.loss));
         return afterRecording(state.loss);
       case "awaiting-operator":
-        if (!this.detector.isLossAccepted && !(await this.#isCovered())) return undefined;
+        if (!(await this.#isCovered())) return undefined;
         return { name: "recording", loss: { ...state.loss, reason: "overruled" } };
       case "requesting":
       case "unknown-to-leader": {
@@ -465,7 +459,7 @@ export class RollbackRecovery {
    * quorum.
    */
   #permit(own: Lineage, successor: Lineage | undefined): Permit | undefined {
-    return permitToDiscard(own, successor, "allow", this.#shown);
+    return permitToDiscard(own, successor, "allow");
   }
 
   /**
@@ -481,9 +475,9 @@ export class RollbackRecovery {
 
   #peers(): Set<bigint> {
     // Include peers.json, since a store rolled back to before any member was added lists no peers.
-    const { id: self, knownPeers, filter } = this.#options;
+    const { id: self, knownPeers } = this.#options;
     const ids = [...this.#others(), ...knownPeers].map(({ id }) => id);
-    return new Set(ids.filter((id) => id !== self && filter.mayJoin(filter.of(id))));
+    return new Set(ids.filter((id) => id !== self));
   }
 
   async #afterRequest(
@@ -518,8 +512,7 @@ export class RollbackRecovery {
     const [added] = members;
     if (added === undefined) throw new Error("the response lists no member");
     const label = asideLabel(clock.wallMs(), reason === "empty" ? "empty" : "time-travel");
-    const identity = { clusterId, oldId, id: added.id, incarnation: boot.rejoin?.incarnation };
-    const note = { stage: "moving", label, ...identity, members } as const;
+    const note = { stage: "moving", label, clusterId, oldId, id: added.id, members } as const;
     await writeRejoin(disk, boot.paths.root, note, permit, this.#options.writes.all().committed);
     logger.warn("moving the data aside and rejoining under a new member id", {
       "old-member-id": formatId(oldId),

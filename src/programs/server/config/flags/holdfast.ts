@@ -88,13 +88,6 @@ export const HOLDFAST_FLAGS = {
       "File with the age identity that decrypts the backups in --initial-restore-from. It is " +
       "read only for a restore.",
   },
-  "join-incarnation": {
-    kind: "string",
-    agreement: "none",
-    help:
-      "Incarnation to join, as `/version` on a member's client URL shows it. If the member " +
-      "belongs to another incarnation, its data is moved aside first.",
-  },
   "leader-priority": {
     kind: "uint",
     agreement: "none",

@@ -93,14 +93,6 @@ export const UNSAFE_FLAGS = {
     default: "false",
     help: "Start a new one-member cluster from this member's data, removing all other members.",
   },
-  "accept-rollback": {
-    kind: "bool",
-    agreement: "none",
-    default: "false",
-    help:
-      "Start although the data directory was rolled back to an older state. The writes that it " +
-      "lost stay lost. On an intact member, discard the writes that a rolled-back cluster lacks.",
-  },
   "unsafe-no-fsync": {
     kind: "bool",
     agreement: "value",
