@@ -62,6 +62,8 @@ const MEMBER_STATE = object({
     applied: count,
     revision: count,
     isCompacted: boolean,
+    /** Missing if the member's release lacks --auto-compaction-mode=space. */
+    compactsForSpace: boolean.optional(),
     dbBytes: count,
     inUseBytes: count,
     /** The storage quota; 0 if there is none or it is unknown. */

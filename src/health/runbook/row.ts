@@ -34,6 +34,8 @@ export function withCommands(row: RunbookRow, ...commands: string[]): RunbookRow
 export interface CompactionFacts {
   readonly revision: number;
   readonly isCompacted?: boolean;
+  /** Whether it has --auto-compaction-mode=space. Missing if its release lacks that mode. */
+  readonly compactsForSpace?: boolean | undefined;
 }
 
 /**
@@ -41,7 +43,7 @@ export interface CompactionFacts {
  * advice offers, and `after` lists commands to run after the compaction.
  */
 export function freeSpace(
-  { revision, isCompacted }: CompactionFacts,
+  { revision, isCompacted, compactsForSpace, place }: Facts<CompactionFacts>,
   otherwise: string,
   ...after: string[]
 ): Required<Pick<RunbookRow, "action" | "commands">> {
@@ -53,8 +55,17 @@ export function freeSpace(
     return { action: `no history is left to discard: ${first}${rest}`, commands: after };
   }
   const compaction = `holdfast ctl compaction --physical ${revision}`;
+  const change = compactsForSpace
+    ? "lower --auto-compaction-retention"
+    : "set --auto-compaction-mode=space";
+  const lasting =
+    compactsForSpace === undefined
+      ? ""
+      : `; so that history does not fill it again, ${change}${flagsAt(place)}`;
   return {
-    action: `discard the history with \`${compaction}\`${then}; if that frees too little, ${rest}`,
+    action:
+      `discard the history with \`${compaction}\`${then}; if that frees too little, ${rest}` +
+      lasting,
     commands: [compaction, ...after],
   };
 }

@@ -57,6 +57,17 @@ test("makePlan: a data directory remembers its members and ports, and rejects di
   assert.throws(() => makePlan({ ...NOTHING, dataDirectory }), /dev\.json is damaged/);
 });
 
+test("makePlan: only a new cluster without compaction flags compacts for space", (t) => {
+  const dataDirectory = temporary(t);
+  const compacts = (...memberFlags: string[]) =>
+    makePlan({ ...NOTHING, dataDirectory, memberFlags }).members[0]?.flags.includes("space");
+  assert.equal(compacts(), true);
+  assert.equal(compacts("--auto-compaction-retention=1h"), false);
+  writeFileSync(join(dataDirectory, "dev.json"), '{"members":3,"basePort":2379}');
+  keepPlan(makePlan({ ...NOTHING, dataDirectory }));
+  assert.equal(compacts(), false);
+});
+
 test("makePlan: with sites → members are dealt to zones, and listen behind their peer ports", (t) => {
   const options = { ...NOTHING, dataDirectory: temporary(t), sites: { count: 3, latencyMs: 40 } };
   const { members } = makePlan({ ...options, members: 4, basePort: 100 });

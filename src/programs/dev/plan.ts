@@ -43,6 +43,8 @@ export interface DevPlan {
   readonly isTemporary: boolean;
   /** Whether each process runs `holdfast agent` instead of a plain member. */
   readonly isFleet: boolean;
+  /** Whether the members compact for space. Those of a directory from an earlier release do not. */
+  readonly compacts: boolean;
   readonly basePort: number;
   readonly members: readonly PlannedMember[];
   /** The client addresses for etcdctl's --endpoints, such as "127.0.0.1:2379,127.0.0.1:2381". */
@@ -59,6 +61,7 @@ export class PlanError extends Error {
 
 interface Shape {
   readonly isFleet?: true;
+  readonly compacts?: true;
   readonly members: number;
   readonly basePort: number;
 }
@@ -81,6 +84,8 @@ export function makePlan(options: DevOptions): DevPlan {
     throw unusable(directory, error);
   }
   const cluster = places.map(({ name, peerPort }) => `${name}=${urlOf(peerPort)}`).join(",");
+  const compacts = shape.compacts === true;
+  const hasOwnCompaction = options.memberFlags.some((flag) => /^--?auto-compaction-/.test(flag));
   const members = places.map((place): PlannedMember => {
     const dataDirectory = join(directory, place.name);
     const agent = [
@@ -105,12 +110,21 @@ export function makePlan(options: DevOptions): DevPlan {
       ...["--initial-advertise-peer-urls", urlOf(place.peerPort)],
       ...(isFleet ? [] : bootstrap),
       ...(place.site === undefined ? [] : ["--zone", siteName(place.site)]),
+      ...(compacts && !hasOwnCompaction ? ["--auto-compaction-mode", "space"] : []),
       ...options.memberFlags,
     ];
     return { ...place, dataDirectory, logFile: `${dataDirectory}.log`, flags };
   });
   const endpoints = members.map(({ clientPort }) => `127.0.0.1:${clientPort}`).join(",");
-  return { directory, isTemporary, isFleet, members, endpoints, basePort: shape.basePort };
+  return {
+    directory,
+    isTemporary,
+    isFleet,
+    compacts,
+    members,
+    endpoints,
+    basePort: shape.basePort,
+  };
 }
 
 /**
@@ -159,8 +173,13 @@ function placesOf({ members, basePort }: Shape, sites: number | undefined) {
 }
 
 /** Stores the member count and the ports in the directory for later runs. Throws PlanError. */
-export function keepPlan({ directory, members, basePort, isFleet }: DevPlan): void {
-  const shape: Shape = { members: members.length, basePort, ...(isFleet && { isFleet }) };
+export function keepPlan({ directory, members, basePort, isFleet, compacts }: DevPlan): void {
+  const shape: Shape = {
+    members: members.length,
+    basePort,
+    ...(isFleet && { isFleet }),
+    ...(compacts && { compacts }),
+  };
   try {
     writeFileSync(join(directory, STATE_FILE), `${JSON.stringify(shape)}\n`);
   } catch (error) {
@@ -183,6 +202,7 @@ function shapeOf({ members, basePort, sites }: DevOptions, directory: string | u
     return {
       members: members ?? Math.max(MEMBERS_DEFAULT, sites?.count ?? 0),
       basePort: basePort ?? BASE_PORT_DEFAULT,
+      compacts: true,
     };
   }
   const kept = readShape(path);
@@ -197,12 +217,15 @@ function shapeOf({ members, basePort, sites }: DevOptions, directory: string | u
 
 function readShape(path: string): Shape {
   try {
-    const { members, basePort, isFleet } = JSON.parse(readFileSync(path, "utf8")) as Partial<Shape>;
+    const { members, basePort, isFleet, compacts } = JSON.parse(
+      readFileSync(path, "utf8"),
+    ) as Partial<Shape>;
     if (Number.isInteger(members) && Number.isInteger(basePort)) {
       return {
         members: members as number,
         basePort: basePort as number,
         ...(isFleet && { isFleet }),
+        ...(compacts && { compacts }),
       };
     }
   } catch {

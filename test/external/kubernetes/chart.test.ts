@@ -140,6 +140,7 @@ test("chart: backups, quota, extra flags and no TLS → the server gets them", {
   assert.equal(flags["initial-restore-from"], "/backup/db-holdfast");
   assert.equal(flags["backup-period"], 3_600_000);
   assert.equal(flags["auto-compaction-retention"], "1h");
+  assert.equal(flags["auto-compaction-mode"], "periodic");
 });
 
 test("chart: no backup period → the members choose it by size", { skip }, async () => {

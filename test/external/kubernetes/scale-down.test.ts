@@ -1,11 +1,11 @@
-/** The chart's check of `replicas`, with helm's `lookup` answered by a stand-in API server. */
+/** What the chart makes of a running cluster, with helm's `lookup` answered by a stand-in API server. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { CHART } from "../../../tools/generate/chart.ts";
 import { ROOT, run, temporaryDirectory } from "../../support/harness/process.ts";
 
@@ -23,13 +23,14 @@ function group(name: string): object {
 }
 
 /** The API's objects by path. `pods` has an R for each ready pod, and a dash for the others. */
-function objectsOf(pods: string): Record<string, object> {
+function objectsOf(pods: string, args: readonly string[] = []): Record<string, object> {
   const ready = pods.split("").map((state, ordinal): [string, object] => {
     const conditions = [{ type: "Ready", status: state === "R" ? "True" : "False" }];
     const pod = { apiVersion: "v1", kind: "Pod", status: { conditions } };
     return [`/api/v1/namespaces/default/pods/holdfast-${ordinal}`, pod];
   });
-  const set = { apiVersion: "apps/v1", kind: "StatefulSet", spec: { replicas: pods.length } };
+  const spec = { replicas: pods.length, template: { spec: { containers: [{ args }] } } };
+  const set = { apiVersion: "apps/v1", kind: "StatefulSet", spec };
   return {
     "/version": { major: "1", minor: "33", gitVersion: "v1.33.0" },
     "/api": { kind: "APIVersions", versions: ["v1"] },
@@ -42,7 +43,8 @@ function objectsOf(pods: string): Record<string, object> {
   };
 }
 
-test("chart: fewer replicas → refused unless most of the ready pods stay", { skip }, async (t) => {
+/** Returns a function that renders the chart against a cluster with the given objects. */
+async function renderer(t: TestContext) {
   let objects: Record<string, object> = {};
   const server = createServer(({ url = "" }, response) => {
     const found = objects[url.replace(/\?.*/, "")];
@@ -55,6 +57,30 @@ test("chart: fewer replicas → refused unless most of the ready pods stay", { s
   const config = join(directory, "config");
   writeFileSync(config, "", { mode: 0o600 });
   const api = `--kube-apiserver=http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return (present: Record<string, object>, ...args: string[]) => {
+    objects = present;
+    return run("helm", [
+      ...["template", "holdfast", join(ROOT, CHART), ...args],
+      ...["--dry-run=server", "--disable-openapi-validation", "--take-ownership"],
+      ...[`--kubeconfig=${config}`, api],
+    ]);
+  };
+}
+
+test("chart: an upgrade → compacts for space only if the cluster did before", {
+  skip,
+}, async (t) => {
+  const render = await renderer(t);
+  const flag = "--auto-compaction-mode=space";
+  for (const args of [["agent"], ["agent", flag]]) {
+    const { code, stdout, stderr } = await render(objectsOf("RRR", args), "--is-upgrade");
+    assert.equal(code, 0, stderr);
+    assert.equal(stdout.includes(flag), args.includes(flag));
+  }
+});
+
+test("chart: fewer replicas → refused unless most of the ready pods stay", { skip }, async (t) => {
+  const render = await renderer(t);
   const cases = [
     ["RRR", 1, /stop 2 of the 3 ready voters.*holdfast-1, holdfast-2,/],
     ["RRRR", 2, /stop 2 of the 4 ready voters/],
@@ -64,16 +90,7 @@ test("chart: fewer replicas → refused unless most of the ready pods stay", { s
     ["---", 1, /^$/],
   ] as const;
   for (const [pods, replicas, complaint] of cases) {
-    objects = objectsOf(pods);
-    const args = ["template", "holdfast", join(ROOT, CHART), `--set=replicas=${replicas}`];
-    const { stderr } = await run("helm", [
-      ...args,
-      "--dry-run=server",
-      "--disable-openapi-validation",
-      "--take-ownership",
-      `--kubeconfig=${config}`,
-      api,
-    ]);
+    const { stderr } = await render(objectsOf(pods), `--set=replicas=${replicas}`);
     assert.match(stderr, complaint, pods);
   }
 });

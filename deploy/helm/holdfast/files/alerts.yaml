@@ -173,7 +173,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} uses over 80% of its quota"
-          description: Writes are rejected at 100%. Compact old revisions, or raise --quota-backend-bytes.
+          description: Writes are rejected at 100%. Set --auto-compaction-mode=space, delete keys, or raise --quota-backend-bytes.
       - alert: HoldfastDiskNearlyFull
         expr: holdfast_disk_free_bytes < etcd_mvcc_db_total_size_in_bytes + 2 * holdfast_disk_reserve_bytes
         for: 30m

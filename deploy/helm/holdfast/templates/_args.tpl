@@ -25,6 +25,9 @@
 - --data-dir=/var/lib/holdfast/data
 - --listen-metrics-urls=http://0.0.0.0:2381
 - --quota-backend-bytes={{ include "holdfast.quotaBytes" . }}
+{{- if include "holdfast.compactsForSpace" . }}
+- --auto-compaction-mode=space
+{{- end }}
 {{- if include "holdfast.hasAuth" . }}
 # Unlike a simple token, a JWT is also valid on a member that has restarted or joined since the login.
 - --auth-token=jwt,sign-method=EdDSA,priv-key=/token-key/token.key,ttl=10m
@@ -51,6 +54,21 @@
 - --initial-restore-identity=/backup-identity/key.txt
 {{- end }}
 {{- end }}
+{{- end -}}
+
+{{/*
+"true" for a new cluster, and for one that compacts for space already: an upgrade must delete no
+history that was kept before. Compaction flags in extraArgs replace the chart's.
+*/}}
+{{- define "holdfast.compactsForSpace" -}}
+{{- if not (contains "-auto-compaction-" (join " " .Values.extraArgs)) -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "holdfast.name" .) -}}
+{{- if $running -}}
+{{- if has "--auto-compaction-mode=space" (first $running.spec.template.spec.containers).args }}true{{ end -}}
+{{- else if .Release.IsInstall -}}
+true
+{{- end -}}
+{{- end -}}
 {{- end -}}
 
 {{- define "holdfast.checkExtraArgs" -}}

@@ -250,6 +250,10 @@ test("config: retention in hours, durations or revisions", () => {
   assert.deepEqual(retention("periodic", "2"), { mode: "periodic", periodMs: 7_200_000 });
   assert.deepEqual(retention("periodic", "30m"), { mode: "periodic", periodMs: 1_800_000 });
   assert.deepEqual(retention("revision", "1000"), { mode: "revision", revisions: 1000 });
+  assert.deepEqual(retention("space", "2"), { mode: "space", periodMs: 7_200_000 });
+  const space = { "auto-compaction-mode": "space" };
+  assert.deepEqual(resolve(space).retention, { mode: "space", periodMs: 300_000 });
+  assert.match(refusal({ ...space, "auto-compaction-retention": "0" }), /a retention above 0/);
   assert.deepEqual(retention("revision", "0"), { mode: "off" });
   assert.deepEqual(retention("periodic", "0s"), { mode: "off" });
   assert.deepEqual(retention("revision", "1h"), { mode: "revision", revisions: 3.6e12 });

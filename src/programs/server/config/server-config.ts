@@ -55,7 +55,7 @@ export function resolveConfig(given: Settings): Resolved {
     ...bootstrapOf(parsed, warnings),
     ...tlsOf(flags),
     keepalive: keepaliveOf(flags),
-    retention: retentionOf(flags, warnings),
+    retention: retentionOf(parsed, warnings),
     backup: backupOf(parsed, warnings),
     memory,
     log: logOf(flags, warnings),
@@ -191,17 +191,31 @@ function keepaliveOf(flags: Flags): ServerConfig["keepalive"] {
   };
 }
 
-function retentionOf(flags: Flags, warnings: string[]): Retention {
+/** The least history that `space` mode keeps by default. kube-apiserver keeps as much. */
+const SPACE_RETENTION_MS = 5 * 60_000;
+
+function retentionOf({ flags, isSet }: ParsedFlags, warnings: string[]): Retention {
   const mode = flags["auto-compaction-mode"] || "periodic";
   const text = flags["auto-compaction-retention"] || "0";
-  if (mode !== "periodic" && mode !== "revision") {
-    throw new ConfigError(`unknown auto-compaction-mode "${mode}"`);
+  if (mode !== "periodic" && mode !== "revision" && mode !== "space") {
+    throw new ConfigError(
+      `unknown auto-compaction-mode "${mode}"; use space, periodic or revision`,
+    );
   }
   const count = /^\+?\d+$/.test(text) ? readInteger(String(BigInt(text))) : undefined;
   const periodMs = count === undefined ? readDurationMs(text) : count * 3_600_000;
   if (periodMs === undefined || periodMs < 0) {
     throw new ConfigError(
       `--auto-compaction-retention "${text}" is neither a number nor a duration such as 1h`,
+    );
+  }
+  if (mode === "space") {
+    if (periodMs > 0 || !isSet("auto-compaction-retention")) {
+      return { mode, periodMs: periodMs || SPACE_RETENTION_MS };
+    }
+    throw new ConfigError(
+      "--auto-compaction-mode=space needs a retention above 0; remove --auto-compaction-retention " +
+        "to keep at least 5m, or remove the mode to turn automatic compaction off",
     );
   }
   if (periodMs === 0) return { mode: "off" };

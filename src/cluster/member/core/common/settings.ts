@@ -7,7 +7,9 @@ import type { MemoryBudgets } from "./budgets.ts";
 export type Retention =
   | { readonly mode: "off" }
   | { readonly mode: "revision"; readonly revisions: number }
-  | { readonly mode: "periodic"; readonly periodMs: number };
+  | { readonly mode: "periodic"; readonly periodMs: number }
+  /** As much as fits, and at least `periodMs`. */
+  | { readonly mode: "space"; readonly periodMs: number };
 
 export interface AuthSettings {
   readonly hasher: PasswordHasher;

@@ -60,6 +60,12 @@ const TOO_MANY_LEASES = new EtcdError(
     "the memory limit and --max-old-space-size in NODE_OPTIONS on every member",
 );
 
+/**
+ * The share of the quota that the store may reach while automatic compaction makes room, as after
+ * a burst of writes. Beyond it, writes wait for the compaction.
+ */
+const OVERDRAWN_SHARE = 1.25;
+
 export class Proposer {
   readonly #options: ProposerOptions;
   readonly #memberPrefix: number;
@@ -67,10 +73,13 @@ export class Proposer {
   /** Request sequence number, below 2^48: Unix milliseconds (40 bits) and a counter, as in etcd. */
   #sequence: number;
   #isPaused = false;
+  #isSpaceAwaited = false;
   /** The number of proposals that were rejected before reaching Raft, or that timed out. */
   failed = 0;
   observer: ChangeObserver | undefined;
   onQuotaExceeded: (() => void) | undefined;
+  /** Whether automatic compaction is about to make room, so that writes may overdraw the quota. */
+  mayFreeSpace: (() => boolean) | undefined;
   memoryLimit: MemoryLimit | undefined;
   /**
    * Whether this member is a replica. A replica must store whatever the voters accept, so it does
@@ -118,11 +127,15 @@ export class Proposer {
     const nowMs = this.#options.clock.monotonicMs();
     if (lifecycle.isStopped) return this.#refuse(waiter, errors.Stopped);
     const cost = costOfOperation(operation);
+    let awaitsSpace = false;
     if (cost > 0) {
       const { quota } = state.current;
       if (this.replicas?.includesSelf !== true && !quota.admits(cost, nowMs)) {
-        this.onQuotaExceeded?.();
-        return this.#refuse(waiter, errors.NoSpace);
+        if (this.mayFreeSpace?.() !== true) {
+          this.onQuotaExceeded?.();
+          return this.#refuse(waiter, errors.NoSpace);
+        }
+        awaitsSpace = !quota.admits(cost, nowMs, OVERDRAWN_SHARE);
       }
       const refusal = this.memoryLimit?.refusalOf(cost);
       if (refusal !== undefined) return this.#refuse(waiter, refusal);
@@ -159,9 +172,19 @@ export class Proposer {
     if (!this.#options.hasClusterVersion() && mayChangeData(operation)) {
       return proposals.hold(proposal);
     }
-    if (this.#isPaused && !isLeaders) return proposals.hold(proposal);
+    this.#isSpaceAwaited ||= awaitsSpace;
+    if (awaitsSpace || (this.#isPaused && !isLeaders)) return proposals.hold(proposal);
     proposals.add(proposal);
     driver.wakeFor(proposals.size);
+  }
+
+  /** Releases the writes that wait for a compaction, once there is room or no more will come. */
+  recheckSpace(nowMs: number): void {
+    if (!this.#isSpaceAwaited) return;
+    const hasRoom = this.#options.state.current.quota.admits(1, nowMs, OVERDRAWN_SHARE);
+    if (!hasRoom && this.mayFreeSpace?.() === true) return;
+    this.#isSpaceAwaited = false;
+    this.releaseHeld();
   }
 
   /** While paused, new proposals are held back. Earlier proposals proceed as usual. */

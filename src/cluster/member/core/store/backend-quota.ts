@@ -30,20 +30,20 @@ export class BackendQuota {
     this.limitBytes = quotaBytes === 0 ? QUOTA_BYTES_DEFAULT : Math.max(0, quotaBytes);
   }
 
-  /** Whether a request that costs `costBytes` may be proposed (QU-02). */
-  admits(costBytes: number, nowMs: number): boolean {
+  /** Whether a request that costs `costBytes` stays within `share` of the quota (QU-02). */
+  admits(costBytes: number, nowMs: number, share = 1): boolean {
     if (this.limitBytes === 0 || costBytes === 0) return true;
-    if (nowMs - this.#readAtMs < REFRESH_MS && this.#fits(costBytes)) return true;
+    if (nowMs - this.#readAtMs < REFRESH_MS && this.#fits(costBytes, share)) return true;
     // Read the current size before refusing a request, because a refusal raises NOSPACE.
     const { inUse, fixed = 0 } = this.#backend.sizeBytes();
     // Deduct the deleted keys that cannot be compacted yet, but at most half of the quota. Their
     // length overstates the space that they take when compressed.
     this.#usedBytes = inUse - fixed - Math.min(this.#keptKeyBytes(), this.limitBytes / 2);
     this.#readAtMs = nowMs;
-    return this.#fits(costBytes);
+    return this.#fits(costBytes, share);
   }
 
-  #fits(costBytes: number): boolean {
-    return this.#usedBytes + this.#backend.overlayBytes + costBytes < this.limitBytes;
+  #fits(costBytes: number, share: number): boolean {
+    return this.#usedBytes + this.#backend.overlayBytes + costBytes < share * this.limitBytes;
   }
 }

@@ -31,7 +31,8 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
     },
     get history() {
       const { currentRevision: revision, compactRevision } = state.current.store;
-      return { revision, isCompacted: compactRevision >= revision };
+      const compactsForSpace = core.settings.retention.mode === "space";
+      return { revision, isCompacted: compactRevision >= revision, compactsForSpace };
     },
   };
   const facts = (): CapacityFacts => {

@@ -2,9 +2,7 @@
  * Automatic compaction (CP-08). "revision" mode keeps the newest N revisions and checks every 5
  * minutes; "periodic" mode keeps the last period's history. Compactions go through the log.
  */
-import { errors } from "#errors";
-import type { Clock, Logger, Timer, Timers } from "#io";
-import type { Proposer } from "../../core/replication/proposer.ts";
+import type { Clock, Timer, Timers } from "#io";
 import type { Retention } from "../../core/common/settings.ts";
 
 const MINUTE_MS = 60_000;
@@ -71,23 +69,4 @@ export class AutoCompactor {
     const { compactRevision, compact } = this.#options;
     if (revision > Math.max(0, compactRevision())) compact(revision);
   }
-}
-
-/** Proposes a compaction at `revision`. Only the leader calls it, to avoid duplicates (CP-08). */
-export function proposeAutoCompaction(
-  revision: number,
-  proposer: Pick<Proposer, "proposeAsLeader">,
-  logger: Logger,
-): void {
-  logger.info("starting auto compaction", { revision });
-  proposer.proposeAsLeader(
-    { kind: "compaction", compaction: { revision, physical: false } },
-    {
-      done: () => undefined,
-      refused: (error) => {
-        if (error === errors.Compacted) return;
-        logger.warn("auto compaction failed", { revision, error: error.message });
-      },
-    },
-  );
 }

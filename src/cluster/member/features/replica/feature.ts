@@ -107,6 +107,6 @@ function unfitnessOf({ state, repair, proposer, clock }: Core): string | undefin
  * Raises NOSPACE if the leader is over its quota. Replicas do not check the quota before they
  * propose, so nothing else limits the writes that arrive through them.
  */
-function enforceQuota({ state, alarms }: Core, nowMs: number): void {
-  if (!state.current.quota.admits(1, nowMs)) alarms.noSpace();
+function enforceQuota({ state, proposer, alarms }: Core, nowMs: number): void {
+  if (!state.current.quota.admits(1, nowMs) && proposer.mayFreeSpace?.() !== true) alarms.noSpace();
 }
