@@ -204,7 +204,13 @@ export function voterZonesAfter(
  */
 export function settled(chain: readonly ClusterRef[], isCopy: boolean): Partial<FleetRecord> {
   const origin = isCopy
-    ? { predecessors: [], copiedFrom: chain.at(-1), formerUrls: undefined, chosenOver: undefined }
+    ? {
+        predecessors: [],
+        copiedFrom: chain.at(-1),
+        formerUrls: undefined,
+        chosenOver: undefined,
+        drained: [],
+      }
     : { predecessors: [...chain] };
   return { ...origin, unsettled: undefined };
 }
@@ -227,7 +233,6 @@ export function recordAfterDisaster(
     voterZones: voterZonesAfter(before, recovery),
     placements: [],
     standbys: undefined,
-    drained: [],
     invited: undefined,
     restart: undefined,
     formerUrls: formerUrls.slice(0, FORMER_URLS_MAX),
