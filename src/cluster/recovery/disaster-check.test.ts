@@ -75,10 +75,7 @@ test("hasGivenWay: the chosen host is replaced, emptied or has the other side's 
 test("checkDisaster: only backups differ, by a recovery → promises no stop, and counts no write", () => {
   const backup = { name: "1-a", incarnation: "2", lineage: chosenOver(EARLY), revision: 10 };
   const { text } = checkDisaster([LEADER], 0, [backup]);
-  assert.match(
-    text,
-    /1-a reach revision 10, with its own run of holdfast disaster, but no further/,
-  );
+  assert.match(text, /1-a reach revision 10, with no writes that \w+ lacks/);
   assert.doesNotMatch(text, /other side stop/);
 });
 

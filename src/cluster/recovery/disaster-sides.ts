@@ -1,12 +1,12 @@
 /** Finds and describes the writes on other hosts and in backups that a recovery discards. Pure. */
 import {
-  countLacking,
   coverage,
   coverageOfBackup,
   isMissingWrites,
   knowsPartOf,
   type Lineage,
   type LineagePosition,
+  writesLost,
 } from "#lineage";
 import { writesText } from "#runbook";
 import type { ClusterRef, HostFacts } from "./facts.ts";
@@ -75,11 +75,7 @@ export function otherSides(
 ): OtherSides {
   const own = storedWritesIn(self).logged;
   const lacked = (theirs: Lineage | undefined): string =>
-    own === undefined || theirs === undefined || coverage(own, theirs) === "unknown"
-      ? `writes that ${self.name} may lack`
-      : countLacking(own, theirs) === 0 && coverage(own, theirs) === "lacks"
-        ? "its own run of holdfast disaster, but no further write"
-        : `${writesText(countLacking(own, theirs))} that ${self.name} lacks`;
+    `${writesText(writesLost(own, theirs))} that ${self.name} lacks`;
   const foreign = hosts.filter((host) => isUnreplaced(host, self));
   const losers = hosts.filter(
     (host) =>

@@ -5,7 +5,7 @@
  * - Data is discarded only with a permit from #lineage, after the member has stopped serving.
  * - A host whose cluster an operator has replaced serves no client until it has joined the new one.
  */
-import { countLacking, coverage, EMPTY_LINEAGE, type Permit, permitToDiscard } from "#lineage";
+import { coverage, EMPTY_LINEAGE, type Permit, permitToDiscard, writesLost } from "#lineage";
 import { writesText } from "#runbook";
 import { type CopyDecision, copyText, decideCopy } from "./copies.ts";
 import { type ClusterRef, type HostFacts, type Hosts, stateOf } from "./facts.ts";
@@ -202,7 +202,7 @@ function leaveFor(
   if (own === undefined || successor?.lineage === undefined || isOutdated)
     return wait("keeping this host's data until another host shows that it has the same writes");
   return wait(
-    `this host holds ${writesText(countLacking(successor.lineage, own))} that ` +
+    `this host holds ${writesText(writesLost(successor.lineage, own))} that ` +
       `${successor.name} lacks, so it keeps its data and serves no clients; run "holdfast ` +
       'disaster" on the host whose data you want to keep',
   );

@@ -20,7 +20,7 @@ export interface IncarnationSide {
    * How many of this side's writes the other side lacks. Set only if one side was recovered or
    * restored from the other.
    */
-  readonly writes?: number;
+  readonly writes?: number | undefined;
 }
 
 function side({ incarnation, members, keys, revision, writes }: IncarnationSide): string {
@@ -44,8 +44,8 @@ function descent(a: IncarnationSide, b: IncarnationSide): string {
 export interface ForkSide {
   readonly hosts: readonly string[];
   readonly revision: number;
-  /** How many of this side's writes the other side lacks. */
-  readonly writes: number;
+  /** How many of this side's writes the other side lacks. Undefined if that is unknown. */
+  readonly writes: number | undefined;
   /** How this side's timeline began, if an operator began it. */
   readonly origin?: "recovered" | "restored" | undefined;
   /** Whether this side was restored as part of the other's cluster, but from another file. */
@@ -54,7 +54,8 @@ export interface ForkSide {
   readonly serves?: boolean | undefined;
 }
 
-export function writesText(count: number): string {
+export function writesText(count: number | undefined): string {
+  if (count === undefined) return "an unknown number of writes";
   return count === 1 ? "1 write" : `${count || "no"} writes`;
 }
 
@@ -74,8 +75,7 @@ function servingText(a: ForkSide, b: ForkSide): string {
 }
 
 function lossText(kept: ForkSide, { writes }: ForkSide): string {
-  const lost = writes === 0 ? "no known write" : writesText(writes);
-  return `keeping ${list(kept.hosts)} loses ${lost}`;
+  return `keeping ${list(kept.hosts)} loses ${writesText(writes)}`;
 }
 
 const DISASTER = "run `holdfast disaster` with the data directory of a running host";

@@ -142,7 +142,7 @@ test("holdfast disaster: the backups are newer → it says so, and a recovery di
   writeFileSync(`${prefix}_etcd_r51_i56.db`, "");
   assert.match(
     (await disaster(directory)).stdout,
-    /reach revision 51, with writes that \S+ may lack\.\n.*\n +holdfast utl snapshot restore/,
+    /reach revision 51, with an unknown number of writes that \S+ lacks\.\n.*\n +holdfast utl snapshot restore/,
   );
   const lost = await committedIn(`${root}/lost`);
   writeFileSync(`${prefix}_lineage_i56.json`, JSON.stringify(lost));

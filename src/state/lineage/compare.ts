@@ -128,6 +128,23 @@ export function countLacking(holder: Lineage, other: Lineage): number {
   );
 }
 
+/**
+ * How many writes of `other` are lost if `kept` replaces it. Undefined if they cannot be counted.
+ * Writes that `kept` records as discarded count too: a restore records those that it has only seen
+ * in backups, while their hosts still have them.
+ */
+export function writesLost(
+  kept: Lineage | undefined,
+  other: Lineage | undefined,
+): number | undefined {
+  const held = kept && { ...kept, waived: [] };
+  const found = coverage(held, other);
+  if (found === "holds") return 0;
+  if (found === "unknown" || held === undefined || other === undefined) return undefined;
+  // Without a common span, `held` may also lack writes of `other` that are in no span.
+  return other.unnamedUpTo > 0 && !knowsPartOf(held, other) ? undefined : countLacking(held, other);
+}
+
 /** A member's data: the writes that it knows to be committed, and those of its whole log. */
 export interface StoredWrites {
   readonly committed: Lineage | undefined;

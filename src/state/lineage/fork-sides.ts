@@ -1,6 +1,6 @@
 /** Describes a fork for operators: what each side holds that the other lacks. Pure. */
 import type { ForkSide } from "#runbook";
-import { countLacking } from "./compare.ts";
+import { writesLost } from "./compare.ts";
 import type { Lineage } from "./lineage.ts";
 
 interface Holder {
@@ -16,20 +16,27 @@ export function forkSides(
   own: Holder,
   others: readonly Holder[],
 ): { ours: ForkSide; theirs: ForkSide } {
-  // Writes that an operator has agreed to discard count too, as long as their side still runs.
-  const lacking = (holder: Lineage, other: Lineage): number =>
-    countLacking({ ...holder, waived: [] }, other);
   const lineages = others.map(({ lineage }) => lineage);
   return {
     ours: {
       hosts: [own.name],
       revision: own.lineage.revision,
-      writes: Math.min(...lineages.map((other) => lacking(other, own.lineage))),
+      writes: pick(
+        Math.min,
+        lineages.map((other) => writesLost(other, own.lineage)),
+      ),
     },
     theirs: {
       hosts: others.map(({ name }) => name),
       revision: Math.max(...lineages.map(({ revision }) => revision)),
-      writes: Math.max(...lineages.map((other) => lacking(own.lineage, other))),
+      writes: pick(
+        Math.max,
+        lineages.map((other) => writesLost(own.lineage, other)),
+      ),
     },
   };
+}
+
+function pick(of: typeof Math.max, counts: readonly (number | undefined)[]): number | undefined {
+  return counts.every((count) => count !== undefined) ? of(...counts) : undefined;
 }

@@ -9,6 +9,7 @@ export {
   overrules,
   standing,
   UNKNOWN_STORED_WRITES,
+  writesLost,
 } from "./compare.ts";
 export { forkSides } from "./fork-sides.ts";
 export {

@@ -11,7 +11,7 @@
 import { mayChangeData } from "#apply";
 import { errorText, sharesUrl } from "#base";
 import { asideLabel, formatId, requestOf, writeRejoin } from "#datadir";
-import { forkSides, knowsPartOf, parseLineage, permitWithoutData } from "#lineage";
+import { knowsPartOf, parseLineage, permitWithoutData, writesLost } from "#lineage";
 import type { ClusterOrigin, PeerCaller, PeerMember, PeerReport } from "#peer-api";
 import {
   bestReport,
@@ -335,7 +335,7 @@ export class IncarnationMonitor {
     const own = this.#options.writes.applied;
     const lineage = parseLineage(bestReport(reports)?.lineage);
     if (lineage === undefined || !knowsPartOf(own, lineage)) return {};
-    return { writes: forkSides({ name: "", lineage: own }, [{ name: "", lineage }])[side].writes };
+    return { writes: side === "ours" ? writesLost(lineage, own) : writesLost(own, lineage) };
   }
 
   close(): void {
