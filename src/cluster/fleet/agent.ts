@@ -27,7 +27,13 @@ import {
   withoutForks,
 } from "#recovery";
 import type { Finding } from "#runbook";
-import { type PeerDirectory, type SupervisedHost, Supervisor, waitForCallers } from "#supervisor";
+import {
+  type PeerDirectory,
+  type SupervisedHost,
+  Supervisor,
+  WaitFile,
+  waitForCallers,
+} from "#supervisor";
 import { decideHost, holdersAfter, type HostDecision } from "./host/decide.ts";
 import { HostMemory } from "./host/memory.ts";
 import { Neighbors } from "./host/neighbors.ts";
@@ -187,6 +193,8 @@ export class Agent {
       ...((this.#hasData || this.#orphanedWal !== undefined) &&
         lineageFields(omitsLineage ? undefined : (local?.storedWrites ?? this.#storedWrites))),
       ...(this.#memory.state.replacedBy && { replacedBy: this.#memory.state.replacedBy }),
+      waitsFor: this.#supervisor.waitsFor,
+      listedUrls: this.#memory.listed(),
       ...(this.#isRemoved && { isRemoved: true }),
       pledge: this.#memory.state.pledge?.ticket,
       ...(isUndecided ? this.#options.host.findBackups() : { backups: "none" }),
@@ -331,7 +339,8 @@ export class Agent {
   async #poll(): Promise<void> {
     const self = this.report(true);
     // The member of a replaced host is stopped, but its peers show whether that was undone.
-    const urls = self.replacedBy ? (self.stored?.memberUrls ?? []) : memberUrlsOf(self);
+    const members = self.replacedBy ? (self.stored?.memberUrls ?? []) : memberUrlsOf(self);
+    const urls = [...members, ...(self.waitsFor?.voterUrls ?? [])];
     await this.#neighbors.poll(
       self,
       [...this.#memory.listed(), ...urls.filter((url) => this.mayContact(url))],
@@ -490,7 +499,7 @@ export class Agent {
   }
 
   async #startMember(start: Start): Promise<void> {
-    const { host, settings, clock, logger } = this.#options;
+    const { host, settings, disk, clock, logger } = this.#options;
     if (this.#isClosed) return;
     assert(this.#running === undefined, "second member on one host");
     assert(this.#memory.originalAt === undefined, "member on a host that is held as a copy");
@@ -508,6 +517,7 @@ export class Agent {
     this.#ticket = this.#random();
     let hosted: HostedMember;
     this.#isOpening = true;
+    const waitFile = await WaitFile.open(disk, settings.dataDirectory);
     try {
       hosted = await host.startMember(start);
     } catch (error) {
@@ -531,7 +541,7 @@ export class Agent {
       manager,
     };
     this.#running = running;
-    this.#supervisor.attach(hosted.member);
+    this.#supervisor.attach(hosted.member, waitFile);
     void hosted.ended.then((end) => {
       if (this.#running !== running) return;
       if (end instanceof Error) return this.#fail(end);

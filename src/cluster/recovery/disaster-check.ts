@@ -62,9 +62,9 @@ export interface DisasterPlan {
   /**
    * "recover" creates a new cluster from this host's data. "keep" applies to a cluster that has a
    * leader: the cluster keeps running, and only the writes on the other side of the fork are
-   * discarded.
+   * discarded. "restore" creates a new cluster from a backup.
    */
-  readonly kind: "recover" | "keep";
+  readonly kind: "recover" | "keep" | "restore";
   /** The other sides' lineages as shown to the operator. Only these writes may be discarded. */
   readonly shown: readonly Lineage[];
   /** The clusters that were shown as other sides. Their hosts stop and join this one. */
@@ -117,9 +117,9 @@ export function checkDisaster(
   if (refusal !== undefined) return { text: "", refusal };
   const unknown = uncomparedIn(hosts);
   const unlisted = unknown.filter((url) => !hasAddress(memberUrlsOf(self), url));
-  if (hasLeader && rivals.length + newer.length === 0)
+  if (hasLeader && rivals.length + newer.length === 0 && self.waitsFor === undefined)
     return { text: "", refusal: unlisted.length > 0 ? unknownSideText(unlisted) : HAS_LEADER };
-  const sides = otherSides(self, rivals, self.originalAt === undefined ? newer : []);
+  const sides = otherSides(self, rivals, self.originalAt === undefined ? newer : [], others);
   const plan: DisasterPlan = {
     kind: isKept ? "keep" : "recover",
     // A copy does not replace the original cluster, so it must not discard the original's backups.
@@ -140,15 +140,17 @@ export function checkDisaster(
     ...(hasLeader ? unlisted : unknown).map(
       (url) => `WARNING: the member at ${url} cannot be compared, and may hold newer data.`,
     ),
-    ...(typeof backups === "string"
-      ? [`WARNING: the backup location cannot be read (${backups}), and may hold newer data.`]
-      : []),
+    ...(typeof backups === "string" ? [unreadBackupsText(backups)] : []),
   ];
   return { text: `${lines.join("\n")}\n`, plan };
 }
 
+export function unreadBackupsText(error: string): string {
+  return `WARNING: the backup location cannot be read (${error}), and may hold newer data.`;
+}
+
 /** The URLs at which a member runs that reports no facts. */
-function uncomparedIn(hosts: Hosts): string[] {
+export function uncomparedIn(hosts: Hosts): string[] {
   return hosts[0].servers.filter((url) => !hosts.some((host) => isAt(host, [url])));
 }
 
@@ -284,6 +286,9 @@ function situationText(
   return [
     `Cluster ${self.cluster?.id} has more than one timeline. ${self.name} is at revision ` +
       `${revisionOf(self)}.`,
+    ...(self.waitsFor
+      ? [`It waits for the side of ${self.waitsFor.names}, which served the clients.`]
+      : []),
     ...loss,
     ...(plan.isCopy ? [APART_NOTE] : names.length > 0 ? [OTHER_HOSTS_NOTE] : []),
   ];

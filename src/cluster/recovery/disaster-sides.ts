@@ -11,7 +11,7 @@ import {
 import { writesText } from "#runbook";
 import type { ClusterRef, HostFacts } from "./facts.ts";
 import { areInStep, storedWritesIn } from "./forks.ts";
-import { isChosen, isLeader, isSameCluster, succeeds } from "./hosts.ts";
+import { isAt, isChosen, isLeader, isSameCluster, succeeds } from "./hosts.ts";
 import { hasLeader } from "./sides.ts";
 
 /** The newest backed-up state of one timeline (one side of a fork) in the backup location. */
@@ -72,6 +72,7 @@ export function otherSides(
   self: HostFacts,
   hosts: readonly HostFacts[],
   backups: readonly BackupSide[],
+  responding = hosts,
 ): OtherSides {
   const own = storedWritesIn(self).logged;
   const lacked = (theirs: Lineage | undefined): string =>
@@ -88,18 +89,34 @@ export function otherSides(
     `revision ${revisionOf(host)}, with ${lacked(storedWritesIn(host).logged)}.`;
   const backupLine = ({ name, revision, lineage }: BackupSide): string =>
     `  The backups in ${name} reach revision ${revision}, with ${lacked(lineage)}.`;
-  const clusters = losers.flatMap(({ cluster }) => cluster ?? []);
+  // This host waits for that side until it is chosen over it, also if the side is silent or empty.
+  const { waitsFor } = self;
   return {
-    lines: [...losers.map(hostLine).sort(), ...backups.map(backupLine)],
+    lines: [
+      ...losers.map(hostLine).sort(),
+      ...silentLines(waitsFor?.voterUrls ?? [], [self, ...responding]),
+      ...backups.map(backupLine),
+    ],
     names: losers.map(({ name }) => name),
     shown: [
       ...losers.flatMap((host) => storedWritesIn(host).logged ?? []),
       ...backups.flatMap(({ lineage }) => lineage ?? []),
     ],
-    replaces: clusters.filter(
-      (one, at) => clusters.findIndex((other) => isSameCluster(one, other)) === at,
-    ),
+    replaces: clustersOf([...losers, ...(waitsFor ? [waitsFor] : [])]),
   };
+}
+
+/** A line for each of `urls` at which none of `hosts` responds. */
+export function silentLines(urls: readonly string[], hosts: readonly HostFacts[]): string[] {
+  return [...new Set(urls)]
+    .filter((url) => !hosts.some((host) => isAt(host, [url])))
+    .sort()
+    .map((url) => `  The host at ${url} does not respond, so its writes are unknown.`);
+}
+
+export function clustersOf(sides: readonly Pick<HostFacts, "cluster">[]): ClusterRef[] {
+  const all = sides.flatMap(({ cluster }) => cluster ?? []);
+  return all.filter((one, at) => all.findIndex((other) => isSameCluster(one, other)) === at);
 }
 
 function isServingLeader(host: HostFacts): boolean {

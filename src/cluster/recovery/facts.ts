@@ -100,6 +100,18 @@ const STORED_MEMBER = object({
   memberUrls: array(string).optional(),
 });
 
+/** The other side of a split, which a host has found serving clients. */
+export type Wait = Infer<typeof WAIT>;
+export const WAIT = object({
+  cluster: CLUSTER_REF,
+  /** The names of the hosts that were seen on that side. */
+  names: string,
+  /** A peer URL of each of its voters. */
+  voterUrls: array(string),
+  /** The waiting side's log index. An operator's choice at a higher index ends the wait. */
+  index: count,
+});
+
 export const HOST_FIELDS = {
   name: string,
   peerUrls: array(string).assert((urls) => urls.length > 0),
@@ -136,6 +148,10 @@ export const HOST_FIELDS = {
    * set, the member serves no clients.
    */
   replacedBy: CLUSTER_REF.optional(),
+  /** While this is set, the member serves no clients, and its side fences no other. */
+  waitsFor: WAIT.optional(),
+  /** The peer URLs in --join or --initial-cluster. The previous release does not report them. */
+  listedUrls: array(string).optional(),
   /** Whether the member is stopped because its cluster has removed it. */
   isRemoved: boolean.optional(),
   /**

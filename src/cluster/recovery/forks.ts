@@ -3,6 +3,7 @@ import { sharesUrl } from "#base";
 import { areForked, coverage, type StoredWrites, knowsPartOf, type Lineage } from "#lineage";
 import { type ClusterRef, type HostFacts, stateOf } from "./facts.ts";
 import {
+  areRestoredApart,
   isAt,
   isLeader,
   isSameCluster,
@@ -60,9 +61,14 @@ export function withoutForks<Host extends HostFacts>(
   );
 }
 
-/** The host's cluster, along with that cluster's successor and predecessors. */
-function clustersOf({ cluster, member, replacedBy }: HostFacts): (ClusterRef | undefined)[] {
-  return [cluster, replacedBy, ...(member?.record?.predecessors ?? [])];
+/** The host's cluster, along with its successor, its predecessors and the one that it waits for. */
+function clustersOf({
+  cluster,
+  member,
+  replacedBy,
+  waitsFor,
+}: HostFacts): (ClusterRef | undefined)[] {
+  return [cluster, replacedBy, waitsFor?.cluster, ...(member?.record?.predecessors ?? [])];
 }
 
 /**
@@ -93,7 +99,8 @@ export function areRelated(a: HostFacts, b: HostFacts): boolean {
  * member counts only at its real address, since a restore registers whatever URL its flags give.
  */
 function isListed(host: HostFacts, other: HostFacts): boolean {
-  return voterRows(host.member).length > 1 ? shareAddress(host, other) : lists(other, host);
+  if (voterRows(host.member).length > 1) return shareAddress(host, other);
+  return lists(other, host) || areRestoredApart(host, other);
 }
 
 /**

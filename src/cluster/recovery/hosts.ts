@@ -122,10 +122,27 @@ export function lists(host: HostFacts, { peerUrls }: HostFacts): boolean {
   return placesOf(host).some((row) => isAt(row, peerUrls));
 }
 
-/** Whether the two hosts' clusters both claim some address, which need not be that of either. */
+/** Whether some address belongs to the clusters of both hosts. It need not be that of either host. */
 export function shareAddress(a: HostFacts, b: HostFacts): boolean {
   const theirs = placesOf(b).flatMap(({ peerUrls }) => peerUrls);
-  return lists(a, b) || lists(b, a) || placesOf(a).some((row) => isAt(row, theirs));
+  const isShared = lists(a, b) || lists(b, a) || placesOf(a).some((row) => isAt(row, theirs));
+  return isShared || areRestoredApart(a, b);
+}
+
+/**
+ * Whether the hosts are meant to be one cluster, since their flags list each other, but each was
+ * restored as a cluster of its own.
+ */
+export function areRestoredApart(a: HostFacts, b: HostFacts): boolean {
+  const expects = (host: HostFacts, other: HostFacts): boolean =>
+    isRestored(host) && isAt(other, host.listedUrls ?? []);
+  return !isSameCluster(a.cluster, b.cluster) && expects(a, b) && expects(b, a);
+}
+
+/** Whether the host's cluster began with a restore, and not with a recovery. */
+export function isRestored({ member }: HostFacts): boolean {
+  const { formerUrls, copiedFrom } = member?.record ?? {};
+  return member?.isRestored === true && formerUrls === undefined && copiedFrom === undefined;
 }
 
 /** One peer URL of each member of the host's cluster. */

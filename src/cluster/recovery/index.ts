@@ -1,4 +1,10 @@
-export { CHOICE, type Choice, choiceOf, hasGivenWay, untilOthersStop } from "./choice.ts";
+export {
+  CHOICE,
+  type Choice,
+  choiceOf,
+  hasGivenWay,
+  untilOthersStop,
+} from "./choice.ts";
 export { copyText } from "./copies.ts";
 export {
   checkDisaster,
@@ -7,6 +13,7 @@ export {
   type DisasterPlan,
   isAhead,
   lostVoters,
+  unreadBackupsText,
 } from "./disaster-check.ts";
 export {
   type BackupSide,
@@ -29,15 +36,19 @@ export {
   stateOf,
   type StoredMember,
   SUCCESSION_FIELDS,
+  WAIT,
+  type Wait,
 } from "./facts.ts";
 export { Fence } from "./fence.ts";
 export { forkFindings, metForkFinding } from "./findings.ts";
 export { areInStep, areRivals, lineageFields, withoutForks } from "./forks.ts";
 export {
+  areRestoredApart,
   hasAddress,
   hasAgent,
   isAt,
   isLeader,
+  isRestored,
   isSameCluster,
   isTakenForCopy,
   leaderAmong,

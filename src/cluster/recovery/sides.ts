@@ -3,7 +3,8 @@
  *
  * 1. The side that an operator chose, after being shown both.
  * 2. The side that already serves. A side that starts later waits, and goes on waiting.
- * 3. A restore or recovery that has accepted writes. One that has not gives way to the original.
+ * 3. A recovery that has accepted writes. So does a restore that has, unless the original serves
+ *    too: nobody was asked before a restore. One that has no writes gives way to the original.
  * 4. The IDs.
  *
  * Invariant: two sides with the same facts rank each other the same way.
@@ -57,34 +58,53 @@ export function compareSides(a: Side, b: Side): { readonly wins: boolean; readon
 }
 
 function orderOf(a: Side, b: Side): [number, Rule] {
+  // The previous release ranks a restore like a recovery, and both sides must rank alike.
+  const bothServe = [a, b].every((side) => isServing(side) && side.head.listedUrls !== undefined);
   const orders: [number, Rule][] = [
     [Number(isChosen(a.head, b.head)) - Number(isChosen(b.head, a.head)), "chosen"],
     [serviceOf(a) - serviceOf(b), "serving"],
-    [claimOf(a.head, b.head) - claimOf(b.head, a.head), "writes"],
+    [claimOf(a.head, b.head, bothServe) - claimOf(b.head, a.head, bothServe), "writes"],
   ];
   return orders.find(([order]) => order !== 0) ?? [compareKeys(keyOf(a), keyOf(b)), "ids"];
 }
 
 const Service = { WAITS: 0, STARTS: 1, SERVES: 2 } as const;
 
-function serviceOf({ hosts }: Side): number {
-  if (hosts.some(({ member }) => member?.isFenced === true)) return Service.WAITS;
-  return hosts.some(({ member }) => member?.isIncumbent) ? Service.SERVES : Service.STARTS;
+/** Whether a host of the side has been serving clients. It then speaks for all of them. */
+export function isServing({ hosts }: Side): boolean {
+  return hosts.some(({ member }) => member?.isIncumbent);
 }
 
-const Claim = { NO_DATA: 0, UNUSED: 1, NO_OWN_WRITES: 2, OWN_WRITES: 3, USED: 4 } as const;
+/** A follower's fence alone does not count, because its leader may decide otherwise. */
+export function isWaiting(side: Side): boolean {
+  const isFenced = ({ member }: HostFacts): boolean => member?.isFenced === true;
+  const isBinding = (host: HostFacts): boolean =>
+    host.waitsFor !== undefined || (leads(host) && isFenced(host));
+  return !isServing(side) && (side.hosts.some(isBinding) || side.hosts.every(isFenced));
+}
 
-function claimOf(host: HostFacts, other: HostFacts): number {
+function serviceOf(side: Side): number {
+  return isServing(side) ? Service.SERVES : isWaiting(side) ? Service.WAITS : Service.STARTS;
+}
+
+const Claim = {
+  NO_DATA: 0,
+  UNUSED: 1,
+  UNASKED: 2,
+  NO_OWN_WRITES: 3,
+  OWN_WRITES: 4,
+  USED: 5,
+} as const;
+
+function claimOf(host: HostFacts, other: HostFacts, bothServe: boolean): number {
   const { lineage } = host;
-  if (originOf(host, other) !== undefined)
-    return hasAcceptedWrites(host, other) ? Claim.USED : Claim.UNUSED;
+  const origin = originOf(host, other);
+  if (origin !== undefined) {
+    if (!hasAcceptedWrites(host, other)) return Claim.UNUSED;
+    return origin === "restored" && bothServe ? Claim.UNASKED : Claim.USED;
+  }
   if (lineage?.spans.length === 0 && lineage.unnamedUpTo === 0) return Claim.NO_DATA;
   return isWithout(other.lineage, lineage) ? Claim.OWN_WRITES : Claim.NO_OWN_WRITES;
-}
-
-/** Whether `host` was restored or recovered from `other`, and has accepted writes since. */
-export function supersedes(host: HostFacts, other: HostFacts): boolean {
-  return claimOf(host, other) === Claim.USED && originOf(other, host) === undefined;
 }
 
 /** How the timeline of `host` left that of `other`. Undefined if no operator began it. */

@@ -2,10 +2,10 @@
  * Finds the other side of a split, and fences this host if that side is the one to serve. Pure.
  *
  * The members of a fenced side refuse clients, but keep their data and their leader. So both sides
- * go on seeing the same facts, and the fenced one can take over if the other stops.
+ * go on seeing the same facts, and an operator can choose either.
  */
 import { areForked, coverage } from "#lineage";
-import type { HostFacts, MemberRow } from "./facts.ts";
+import type { HostFacts, MemberRow, Wait } from "./facts.ts";
 import { areRelated } from "./forks.ts";
 import {
   isAt,
@@ -22,46 +22,43 @@ import {
   compareSides,
   hasLeader,
   hasRemoved,
+  isWaiting,
   leads,
   originOf,
   type Rule,
   type Side,
   sideOf,
-  supersedes,
 } from "./sides.ts";
+import { standingWait, waitFor, waitText } from "./waits.ts";
 
 export interface Fenced {
   readonly kind: "fence";
   readonly reason: string;
   /**
-   * A host of the side that serves clients. Undefined if this member only copied the fenced state
-   * from its leader.
+   * What the host stores. Undefined on a follower whose leader has not decided: such a fence lasts
+   * only as long as its cause, and binds no other host.
    */
-  readonly writer: HostFacts | undefined;
-  /** Whether the writer's side has taken this one's place, so that this one's data is stale. */
-  readonly isSuperseded?: boolean;
+  readonly wait: Wait | undefined;
 }
 
 /** Returns the verdict that fences the running member of `self`, or undefined if it may serve. */
 export function fenceOf(self: HostFacts, others: readonly HostFacts[]): Fenced | undefined {
-  if (!hasLeader(self)) return undefined;
   const ours = sideOf(self, others);
-  for (const rival of others.filter((host) => hasLeader(host) && !ours.hosts.includes(host))) {
+  const wait = standingWait(self, others);
+  const rivals = others.filter((host) => hasLeader(host) && !ours.hosts.includes(host));
+  for (const rival of hasLeader(self) ? rivals : []) {
     const theirs = sideOf(rival, others);
-    if (!areSplit(ours.head, theirs.head)) continue;
+    if (isWaiting(theirs) || !areSplit(ours.head, theirs.head)) continue;
     const { wins, rule } = compareSides(ours, theirs);
     // A follower may lag, so it leaves a comparison of writes to its leader.
     if (wins || (!leads(ours.head) && (rule === "writes" || rule === "ids"))) continue;
-    const [writer, reason] = [theirs.head, reasonOf(ours, theirs, rule)];
-    return { kind: "fence", reason, writer, isSuperseded: supersedes(writer, ours.head) };
+    const reason = reasonOf(ours, theirs, rule);
+    return { kind: "fence", reason, wait: leads(self) ? waitFor(theirs, self) : wait };
   }
+  if (wait !== undefined) return { kind: "fence", reason: waitText(wait), wait };
   if (!ours.hosts.some((host) => host !== self && isLeader(host) && host.member?.isFenced))
     return undefined;
-  return {
-    kind: "fence",
-    reason: "another side of the cluster serves the clients",
-    writer: undefined,
-  };
+  return { kind: "fence", reason: "another side of the cluster serves the clients", wait };
 }
 
 /** Whether the two hosts are on different timelines that serve the same clients. */

@@ -10,7 +10,7 @@ import {
   voter,
 } from "../../../test/support/fixtures/fleet-reports.ts";
 import { chosenOver, lineageOf } from "../../../test/support/fixtures/lineage.ts";
-import type { HostFacts, Hosts, MemberFacts } from "./facts.ts";
+import type { HostFacts, MemberFacts } from "./facts.ts";
 import { Fence } from "./fence.ts";
 import { forkFindings } from "./findings.ts";
 import { nextSeatStep } from "./seats.ts";
@@ -38,6 +38,7 @@ const asFenced = (one: HostFacts): HostFacts => ({
 
 const serving = (one: HostFacts): HostFacts => ({
   ...one,
+  listedUrls: [],
   member: { ...one.member!, isIncumbent: true },
 });
 /** Restored from a backup with the writes EARLY. USED has accepted writes since. */
@@ -52,10 +53,30 @@ test("verdictOn: one side serves → the one that starts later is fenced, whatev
   assert.equal(fenced(A, B, serving(UNUSED)), "ab");
 });
 
-test("verdictOn: both sides serve, or both start → a restore goes on only if it has accepted writes", () => {
+test("verdictOn: both sides start → a restore goes on only if it has accepted writes", () => {
   assert.deepEqual([fenced(A, B, USED), fenced(A, B, UNUSED)], ["ab", "c"]);
-  assert.equal(fenced(serving(A), serving(B), serving(USED)), "ab");
-  assert.equal(fenced(serving(A), serving(B), serving(UNUSED)), "c");
+});
+
+test("verdictOn: both sides serve → a restore never goes on, and a recovery only if it has accepted writes", () => {
+  const beside = (one: HostFacts): string => fenced(serving(A), serving(B), serving(one));
+  const record = { predecessors: [], formerUrls: urlsOf("a") };
+  const recovered = (one: HostFacts): HostFacts => ({ ...one, member: { ...one.member, record } });
+  assert.deepEqual([USED, UNUSED].map(beside), ["c", "c"]);
+  assert.deepEqual([USED, UNUSED].map(recovered).map(beside), ["ab", "c"]);
+});
+
+test("verdictOn: a restore with writes serves on the previous release → the sides rank each other as that does", () => {
+  assert.equal(fenced(serving(A), serving(B), { ...serving(USED), listedUrls: undefined }), "ab");
+});
+
+test("verdictOn: hosts were restored apart → one serves if their flags list each other, and else all do", () => {
+  const restored = (name: string, listed: string): HostFacts => ({
+    ...alone(name, { isJustRestored: true }),
+    cluster: { id: name, incarnation: name },
+    listedUrls: [...listed].flatMap((one) => urlsOf(one)),
+  });
+  assert.equal(fenced(...[..."abc"].map((name) => restored(name, "abc"))), "ab");
+  assert.equal(fenced(restored("a", "ab"), restored("x", "abx")), "");
 });
 
 test("verdictOn: only a follower of the side that serves is in reach → the newcomer is fenced", () => {
@@ -63,10 +84,10 @@ test("verdictOn: only a follower of the side that serves is in reach → the new
   assert.equal(verdictOn([A, B, follower]).kind, "fence");
 });
 
-/** Reproduces an entry of docs/known-issues.md: only c should be fenced. */
-test("verdictOn: a follower sees the other side before its own leader → its fence spreads to its side", () => {
-  assert.equal(verdictOn([B, serving(UNUSED)]).kind, "fence");
-  assert.equal(fenced(serving(A), asFenced(B), serving(UNUSED)), "ab");
+test("verdictOn: a follower sees the other side before its own leader → its fence binds nobody", () => {
+  const verdict = verdictOn([B, serving(UNUSED)]);
+  assert.deepEqual([verdict.kind, verdict.wait], ["fence", undefined]);
+  assert.equal(fenced(serving(A), asFenced(B), serving(UNUSED)), "c");
 });
 
 test("verdictOn: a restore has discarded the writes of backups → it is no choice against a running side", () => {
@@ -132,10 +153,39 @@ test("verdictOn: a member was forced to run alone → the majority that it remov
   assert.equal(fenced(serving(A), forced), "c");
 });
 
-test("verdictOn: a fenced side → fences nobody, and of two such sides one is released", () => {
-  assert.equal(fenced(asFenced(A), B, UNUSED), "ab");
-  assert.equal(fenced(asFenced(A), asFenced(B), asFenced(UNUSED)), "bc");
-  assert.equal(fenced(A, asFenced(B), asFenced(UNUSED)), "c");
+/** `self` after it has found that the side of `others` serves. */
+function waiting(self: HostFacts, ...others: HostFacts[]): HostFacts {
+  const { wait } = verdictOn([self, ...others.map(serving)]);
+  assert.ok(wait);
+  return { ...asFenced(self), waitsFor: wait };
+}
+
+test("verdictOn: a side that waits → fences nobody, and of two that wait for each other one goes on", () => {
+  assert.equal(fenced(waiting(USED, A, B), A, B), "c");
+  assert.equal(fenced(waiting(A, UNUSED), asFenced(B), UNUSED), "ab");
+  assert.equal(fenced(waiting(A, UNUSED), waiting(UNUSED, A, B)), "c");
+});
+
+test("verdictOn: the side that a host waits for is silent, stopped, leaderless or empty → the wait goes on", () => {
+  const c = waiting(UNUSED, A, B);
+  for (const others of [[], [stopped(A), stopped(B)], [voter("a", LATE)], [host("a"), host("b")]])
+    assert.deepEqual(verdictOn([c, ...others]).wait, c.waitsFor);
+});
+
+test("verdictOn: a wait → ends with a choice, or when the other side has given way or was undone", () => {
+  const c = waiting({ ...UNUSED, member: { ...UNUSED.member, applied: 20 } }, A, B);
+  const spans = [...c.lineage.spans, { name: "choice", index: 21, writes: 0 }];
+  assert.equal(verdictOn([{ ...c, lineage: { ...c.lineage, spans } }]).kind, "run");
+  assert.equal(verdictOn([c, { ...A, replacedBy: c.cluster }]).kind, "run");
+  assert.equal(verdictOn([waiting(A, USED), voter("c", EARLY)]).kind, "run");
+});
+
+test("verdictOn: a peer has stored a wait → a host takes it over, unless its side has been serving", () => {
+  const { waitsFor } = waiting(A, USED);
+  const peer = { ...asFenced(B), waitsFor };
+  assert.deepEqual(verdictOn([A, peer]).wait, waitsFor);
+  assert.deepEqual(verdictOn([voter("a", LATE), peer]).wait, waitsFor);
+  assert.equal(fenced(serving(A), peer), "");
 });
 
 test("verdictOn: a copy at other addresses, or an old report of a leader → nobody is fenced", () => {
@@ -168,34 +218,10 @@ test("verdictOn: a replaced member → the same whether an agent has stopped it 
   }
 });
 
-test("Fence: the other side falls silent → holds for five election timeouts, or until a choice", () => {
-  const fence = new Fence(100);
-  const holds = (nowMs: number, ...hosts: Hosts) =>
-    fence.update(verdictOn(hosts), hosts, nowMs) !== undefined;
-  const c = UNUSED;
-  assert.deepEqual([holds(0, c, A, B), holds(499, c), holds(500, c)], [true, true, false]);
-  const record = { predecessors: [CLUSTER], chosenOver: [CLUSTER] };
-  const chosen = { ...c, member: { ...c.member!, record }, lineage: chosenOver(c.lineage, LATE) };
-  assert.deepEqual([holds(600, c, A, B), holds(601, chosen, A, B)], [true, false]);
-});
-
-test("Fence: a restored cluster with writes falls silent → the old side waits, until that is undone", () => {
-  const reasonAfter = (...others: HostFacts[]): string | undefined => {
-    const fence = new Fence(100);
-    const update = (nowMs: number, ...hosts: Hosts) => fence.update(verdictOn(hosts), hosts, nowMs);
-    assert.ok(update(0, A, B, serving(USED)));
-    return update(60_000, A, ...others);
-  };
-  assert.match(reasonAfter(B)!, /no leader of it responds now/);
-  assert.match(reasonAfter(B, stopped(USED))!, /no leader of it responds now/);
-  assert.equal(reasonAfter(B, voter("c", EARLY)), undefined, "the old data is back");
-  assert.equal(reasonAfter(serving(B)), undefined, "the operator has restarted this side");
-});
-
 test("Fence: a member is the incumbent after three election timeouts, and through an election", () => {
   const fence = new Fence(100);
   const at = (nowMs: number, self: HostFacts): boolean => {
-    fence.update({ kind: "run" }, [self], nowMs);
+    fence.update({ kind: "run" }, self, nowMs);
     return fence.isIncumbent(nowMs);
   };
   const leaderless = voter("a", LATE);

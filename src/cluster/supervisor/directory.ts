@@ -7,6 +7,7 @@ import { errorText, scaledTimeoutMs } from "#base";
 import { type Clock, sleep, type Timers } from "#io";
 import type { PeerCaller } from "#peer-api";
 import {
+  areRestoredApart,
   areRivals,
   hasAddress,
   hasAgent,
@@ -81,8 +82,8 @@ interface Local {
 interface Round {
   readonly listed: readonly string[];
   /**
-   * The cluster's URLs from before its recovery. They count only if a second recovery of the same
-   * cluster runs there.
+   * The cluster's URLs from before its recovery or restore. They count only if a second recovery
+   * or restore of the same cluster runs there.
    */
   readonly former: readonly string[];
   /** Whether the other hosts are asked to poll this one in return. */
@@ -201,7 +202,8 @@ export class PeerDirectory {
     const askedMs = clock.monotonicMs();
     try {
       const { facts } = (await transport(url, request)) ?? {};
-      const counts = isKnown || (facts !== undefined && succeedOneCluster(self, facts));
+      const counts =
+        isKnown || (facts && (succeedOneCluster(self, facts) || areRestoredApart(self, facts)));
       const found = counts ? (facts ?? "server") : undefined;
       this.#answers.set(url, { found, askedMs, errors: [] });
       if (typeof found === "object" && isAt(found, [url])) this.#meetSideOf(self, found);

@@ -4,3 +4,4 @@ export { PlainHost, type PlainHostOptions } from "./plain-host.ts";
 export { ReplacedFile } from "./replaced-file.ts";
 export { type SupervisedHost, Supervisor } from "./supervisor.ts";
 export { MemberRemoved, type MemberRun, RestartingMember } from "./restarts.ts";
+export { WaitFile } from "./wait-file.ts";

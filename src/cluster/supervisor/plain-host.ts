@@ -19,6 +19,7 @@ import {
   type Hosts,
   isAt,
   isListedByOtherCluster,
+  isRestored,
   lineageFields,
   memberUrlsOf,
   parseId,
@@ -30,6 +31,7 @@ import { object, parseAs, string } from "#schema";
 import { type PeerDirectory, waitForCallers } from "./directory.ts";
 import type { ReplacedFile } from "./replaced-file.ts";
 import { type SupervisedHost, Supervisor, type SupervisorOptions } from "./supervisor.ts";
+import type { WaitFile } from "./wait-file.ts";
 
 /** The poll interval, in election timeouts, while all reachable hosts follow the same leader. */
 const CALM_TIMEOUTS = 10;
@@ -39,12 +41,15 @@ export interface PlainHostOptions extends SupervisorOptions {
   readonly name: string;
   /** The peer URLs in the flags. */
   readonly advertisedUrls: readonly string[];
+  /** The peer URLs in --initial-cluster. */
+  readonly listedUrls: readonly string[];
   readonly dataDirectory: string;
   /** Whether the member may serve without a peer, whatever its member list says so far. */
   readonly servesAlone: boolean;
   readonly member: RaftMember;
   readonly directory: PeerDirectory;
   readonly replaced: ReplacedFile;
+  readonly waitFile: WaitFile;
   readonly disk: Disk;
   /** Timers that keep the process alive, for a wait during its start. */
   readonly holdingTimers: Timers;
@@ -70,7 +75,7 @@ export class PlainHost {
     this.#supervisor = new Supervisor(this.#supervised(), options);
     options.directory.local = this;
     options.member.onLeaderChange(() => this.wake());
-    this.#supervisor.attach(options.member);
+    this.#supervisor.attach(options.member, options.waitFile);
   }
 
   /**
@@ -92,10 +97,13 @@ export class PlainHost {
    */
   async start(): Promise<void> {
     const { holdingTimers, electionTimeoutMs, servesAlone } = this.#options;
-    const { member: { id, members = [], isJustRestored, isRestored } = {}, lineage } =
-      this.report();
+    const { member, lineage } = this.report();
+    const { id, members = [], isJustRestored } = member ?? {};
     const isOnlyVoter = members.every((row) => row.isLearner || row.id === id);
-    if (isJustRestored || (isRestored && isOnlyVoter && lineage?.spans.at(-1)?.writes === 0))
+    if (
+      isJustRestored ||
+      (member?.isRestored && isOnlyVoter && lineage?.spans.at(-1)?.writes === 0)
+    )
       await waitForCallers(holdingTimers, electionTimeoutMs);
     else if (!isOnlyVoter && !servesAlone) return void this.refresh();
     await this.refresh();
@@ -148,6 +156,8 @@ export class PlainHost {
       member: { ...member, members },
       ...lineageFields(storedWritesOf(running)),
       replacedBy: this.#options.replaced.by,
+      waitsFor: this.#supervisor.waitsFor,
+      listedUrls: this.#options.listedUrls,
       servers: directory.servers(),
     };
   }
@@ -224,18 +234,20 @@ export class PlainHost {
   }
 
   async #poll(): Promise<void> {
-    const { advertisedUrls, directory } = this.#options;
+    const { advertisedUrls, listedUrls, directory } = this.#options;
     if (this.#isClosed) return;
     this.#next?.timer.cancel();
     this.#next = undefined;
-    const formerUrls = this.report().member?.record?.formerUrls ?? [];
+    const before = this.report();
+    const formerUrls = isRestored(before) ? listedUrls : (before.member?.record?.formerUrls ?? []);
     // A copy at other addresses leaves the hosts of its original alone.
     const isInPlace =
       formerUrls.length > 0 && isAt({ peerUrls: formerUrls }, await this.#peerUrls());
     if (this.#isClosed) return;
     const self = this.report();
     const former = isInPlace ? formerUrls : [];
-    await directory.poll(self, { listed: memberUrlsOf(self), former, isUrgent: this.#isUrgent() });
+    const listed = [...memberUrlsOf(self), ...(self.waitsFor?.voterUrls ?? [])];
+    await directory.poll(self, { listed, former, isUrgent: this.#isUrgent() });
     if (this.#isClosed) return;
     const isListed = isListedByOtherCluster(self, advertisedUrls, directory.others());
     if (this.#suspectUrl === undefined && isListed) {
@@ -245,7 +257,7 @@ export class PlainHost {
     }
     const step = this.#supervisor.review();
     this.wake(this.#isUrgent() ? undefined : CALM_TIMEOUTS);
-    await this.#supervisor.carryOut(step);
+    await (this.#saving = this.#supervisor.carryOut(step));
     if (!this.#isClosed) await (this.#saving = this.#options.replaced.save());
   }
 

@@ -21,8 +21,10 @@ import {
   nextSeatStep,
   parseId,
   type SeatStep,
+  type Wait,
 } from "#recovery";
 import type { Finding } from "#runbook";
+import type { WaitFile } from "./wait-file.ts";
 
 type Member = Pick<RaftMember, "fleet" | "id" | "members" | "onLeaderChange" | "readIndex">;
 
@@ -51,10 +53,17 @@ export interface SupervisorOptions {
   readonly logger: Logger;
 }
 
+interface Running {
+  readonly member: Member;
+  readonly fence: Fence;
+  readonly waitFile: Pick<WaitFile, "save" | "waitOf">;
+  stopWatching(): void;
+}
+
 export class Supervisor {
   readonly #host: SupervisedHost;
   readonly #options: SupervisorOptions;
-  #running: { readonly member: Member; readonly fence: Fence; stopWatching(): void } | undefined;
+  #running: Running | undefined;
   #isChangingMembers = false;
 
   constructor(host: SupervisedHost, options: SupervisorOptions) {
@@ -67,8 +76,12 @@ export class Supervisor {
     return this.#running?.fence.isIncumbent(this.#options.clock.monotonicMs()) === true;
   }
 
+  get waitsFor(): Wait | undefined {
+    return this.#running?.fence.wait;
+  }
+
   /** Supervises a member that has just opened. Call it before the member serves any client. */
-  attach(member: Member): void {
+  attach(member: Member, waitFile: Running["waitFile"]): void {
     assert(this.#running === undefined, "a host runs one member at a time");
     // A side that wins an election must not serve until the next poll finds that it has to wait.
     const stopWatching = member.onLeaderChange(() => {
@@ -78,7 +91,8 @@ export class Supervisor {
         this.#host.fail(toError(error));
       }
     });
-    this.#running = { member, fence: new Fence(this.#options.electionTimeoutMs), stopWatching };
+    const fence = new Fence(this.#options.electionTimeoutMs, waitFile.waitOf(member.id));
+    this.#running = { member, fence, waitFile, stopWatching };
     member.fleet.showHosts(() => this.#host.hosts());
     this.review();
   }
@@ -96,7 +110,7 @@ export class Supervisor {
     const step = dataStep(hosts, this.#host.repairUrls());
     if (this.#running === undefined) return step;
     const { member, fence } = this.#running;
-    const reason = fence.update(step, hosts, this.#options.clock.monotonicMs());
+    const reason = fence.update(step, hosts[0], this.#options.clock.monotonicMs());
     member.fleet.fence(reason);
     if (step.kind === "fence" || hosts[0].replacedBy !== undefined)
       assert(member.fleet.isFenced() && !this.isIncumbent, "a side that waits serves no client");
@@ -110,10 +124,12 @@ export class Supervisor {
     switch (step.kind) {
       case "none":
       case "wait":
-      case "fence":
         return;
+      case "fence":
+        return this.#saveWait();
       case "run":
-        return this.#makeSeat();
+        this.#makeSeat();
+        return this.#saveWait();
       case "inspect":
         return host.inspect();
       case "suspend":
@@ -148,6 +164,13 @@ export class Supervisor {
   failed(error: unknown): void {
     if (error instanceof AssertionError) return this.#host.fail(error);
     this.#options.logger.warn("a step of the recovery failed", { error: errorText(error) });
+  }
+
+  /** A disk that refuses the file must not stop the host. The next round tries again. */
+  async #saveWait(): Promise<void> {
+    const { member, fence, waitFile } = this.#running ?? {};
+    if (member === undefined) return;
+    await waitFile?.save(member.id, fence?.wait).catch((error: unknown) => this.failed(error));
   }
 
   async #setReplaced(by: ClusterRef | undefined): Promise<void> {

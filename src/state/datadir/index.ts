@@ -10,7 +10,7 @@ export {
 } from "./data-directory.ts";
 export { beginRenames } from "./etcd-guard.ts";
 export { finishInterrupted, isRecoveryInterrupted } from "./interrupted.ts";
-export type { DataPlace } from "./journal.ts";
+export { type DataPlace, removeDurably } from "./journal.ts";
 export { type DataDirectory, entryAt, entryName, pathsOf } from "./layout.ts";
 export {
   moveMemberAside,

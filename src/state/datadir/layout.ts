@@ -51,6 +51,7 @@ const ROWS = {
   birth: ["member/birth", "member", "refuses", "moves", "moves"],
   address: ["member/address.json", "server", "refuses", "moves", "moves"],
   replacedBy: ["member/replaced-by.json", "server", "refuses", "moves", "moves"],
+  waitsFor: ["member/waits-for.json", "server", "refuses", "moves", "moves"],
   compat: ["member/compat", "datadir", "refuses", "moves", "moves"],
   replica: ["member/replica.json", "member", "refuses", "keeps", "moves"],
   revocations: ["member/revocations.json", "server", "refuses", "keeps", "moves"],

@@ -66,14 +66,21 @@ export async function recoverStopped(
   });
 }
 
-/** `holdfast utl snapshot restore` on stopped hosts. An image of a member stands for the file. */
-export async function restore(nodes: readonly ClusterNode[], snapshot: NodeImage): Promise<void> {
+/**
+ * `holdfast utl snapshot restore` on stopped hosts. An image of a member stands for the file, and
+ * `shown` for the newer backups.
+ */
+export async function restore(
+  nodes: readonly ClusterNode[],
+  snapshot: NodeImage,
+  shown: DisasterPlan["shown"] = [],
+): Promise<void> {
   const token = nodes[0].prng.bytes(8).toString("hex");
   for (const node of nodes) {
     node.putBack(snapshot);
     for (const name of await node.disk.list(DATA))
       if (name !== "member") await node.disk.remove(`${DATA}/${name}`);
-    await rebuild(node, nodes, token, {}, (backend) => {
+    await rebuild(node, nodes, token, { shown }, (backend) => {
       for (const key of [RECORDS.fleet.key, CLUSTER_INCARNATION, CLUSTER_ORIGIN])
         backend.delete("cluster", key);
       return { index: nodes.length, term: 1 };

@@ -123,8 +123,9 @@ export class SimulatedHost {
       });
     if (!this.hasAgent) {
       const { electionTimeoutMs } = cluster.settings;
+      const listedUrls = world.hosts.flatMap(({ node }) => node.peerUrls);
       const parts = { node: this.node, process, disk, entropy, facts, logger: this.#logger() };
-      this.plain = new PlainProcess({ ...parts, electionTimeoutMs, fail });
+      this.plain = new PlainProcess({ ...parts, listedUrls, electionTimeoutMs, fail });
       return;
     }
     const join = this.#joinAddresses(process, entropy);

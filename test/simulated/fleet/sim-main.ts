@@ -8,6 +8,7 @@
  *   hardware     only crashes, partitions, moves, and wipes and rollbacks of one disk
  *   forks        a rollback, a copy or a recovery forks the timeline, and an operator chooses
  *   mistakes     an operator restores or recovers wrongly, with agents, without, and with both
+ *   aftermath    a stray host is left running through reboots and partitions, in the same three
  *   mishaps      failures of hosts, links and disks, in the same three kinds of cluster
  *   incidents    one mishap, or planned work, as `holdfast health` reports it
  *   pause        a switchover without faults
@@ -15,6 +16,7 @@
  *   disaster     the loss of a site, and the recovery of the other
  */
 import type { SimulatedCluster } from "../cluster/harness.ts";
+import { Aftermath } from "./sim-aftermath.ts";
 import { ForkingFleet } from "./sim-forks.ts";
 import { WatchedFleet } from "./sim-incidents.ts";
 import { UnluckyCluster } from "./sim-mishaps.ts";
@@ -23,6 +25,13 @@ import { interruptSwitchover, loseSite, measureSwitchover } from "./sim-procedur
 import { TwoSites } from "./sim-sites.ts";
 import { SimulatedFleet } from "./sim-world.ts";
 
+const WORLDS = {
+  forks: ForkingFleet,
+  mistakes: MistakenCluster,
+  aftermath: Aftermath,
+  mishaps: UnluckyCluster,
+  incidents: WatchedFleet,
+};
 const PROCEDURES: Record<string, (fleet: TwoSites, seed: number) => Promise<string>> = {
   pause: measureSwitchover,
   switchover: interruptSwitchover,
@@ -44,17 +53,9 @@ function begin(seed: number): [SimulatedCluster, Promise<void>] {
     const addAll = (): void => fleet.faults.forEach((times, fault) => add(fault, times));
     return [fleet.cluster, fleet.run().finally(addAll)];
   }
-  if (kind === "forks") {
-    const fleet = new ForkingFleet(seed);
-    return [fleet.cluster, fleet.run().then(add)];
-  }
-  if (kind === "mistakes" || kind === "mishaps") {
-    const world = kind === "mistakes" ? new MistakenCluster(seed) : new UnluckyCluster(seed);
+  if (kind in WORLDS) {
+    const world = new WORLDS[kind](seed);
     return [world.cluster, world.run().then(add)];
-  }
-  if (kind === "incidents") {
-    const fleet = new WatchedFleet(seed);
-    return [fleet.cluster, fleet.run().then(add)];
   }
   const procedure = PROCEDURES[kind];
   if (procedure === undefined) throw new Error(`there is no kind "${kind}"`);

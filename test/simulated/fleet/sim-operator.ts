@@ -131,10 +131,9 @@ export class Operator {
     const own = await keysOnDisk(kept.node);
     for (const key of own.committed) this.chosen.add(key);
     for (const key of own.logged) if (!own.committed.has(key)) this.uncommitted.add(key);
-    const known = new Set([...own.logged, ...this.shown]);
     for (const [, name = "", count] of text.matchAll(SHOWN_LINE)) {
       const { logged } = await keysOnDisk(this.#world.cluster.node(name));
-      const lacked = [...logged].filter((key) => !known.has(key));
+      const lacked = [...logged].filter((key) => !own.logged.has(key));
       for (const key of lacked.slice(0, Number(count))) this.shown.add(key);
     }
   }

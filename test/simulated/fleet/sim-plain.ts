@@ -10,6 +10,7 @@ import {
   PlainHost,
   ReplacedFile,
   RestartingMember,
+  WaitFile,
 } from "#supervisor";
 import { memberHost } from "../../../src/programs/server/recovery/member-host.ts";
 import type { DisasterHost } from "../../../src/programs/server/recovery/serve-disaster.ts";
@@ -23,6 +24,8 @@ interface Options {
   readonly disk: Disk;
   readonly entropy: Prng;
   readonly facts: FactsTransport;
+  /** The peer URLs in --initial-cluster. */
+  readonly listedUrls: readonly string[];
   readonly electionTimeoutMs: number;
   readonly logger: Logger;
   readonly fail: (error: Error) => void;
@@ -68,15 +71,17 @@ export class PlainProcess {
     const flags = { "force-new-cluster": false };
     const start = { dataDirectory: DATA, walDirectory: undefined, flags };
     const replaced = await ReplacedFile.open(disk, start);
+    const waitFile = await WaitFile.open(disk, DATA);
     const { promise: ended, resolve: end } = Promise.withResolvers<Awaited<MemberRun["ended"]>>();
     const member = await node.start({
       supervisor: { onReplaced: () => end("replaced"), onRemoved: () => end("removed") },
     });
     const recovery = new PlainHost({
-      ...{ member, directory, replaced, disk, logger, end, electionTimeoutMs },
+      ...{ member, directory, replaced, waitFile, disk, logger, end, electionTimeoutMs },
       ...{ clock: process, timers: process, holdingTimers: process },
       name: node.host,
       advertisedUrls: node.peerUrls,
+      listedUrls: this.#options.listedUrls,
       dataDirectory: DATA,
       servesAlone: false,
     });

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { randomRuns } from "../../support/harness/long-suite.ts";
 import { run } from "../../support/harness/process.ts";
+import { STRAYS } from "./sim-aftermath.ts";
 import { MISHAPS } from "./sim-forks.ts";
 import { INCIDENTS } from "./sim-incidents.ts";
 import { ENDINGS } from "./sim-mishaps.ts";
@@ -54,6 +55,11 @@ test("fleet simulation: an operator's mistakes, with agents, without and with bo
   const outcomes = await simulate("mistakes", 0, pairs.length);
   const seen = new Set(outcomes.map((outcome) => outcome.replace(/: \w+$/, "")));
   assert.deepEqual(seen, new Set(pairs));
+});
+
+test("fleet simulation: a stray host is left running through reboots and partitions → it never serves, and stops nobody", async () => {
+  const pairs = KINDS.flatMap((kind) => STRAYS.map((mistake) => `${kind}: ${mistake}`));
+  assert.deepEqual(await simulate("aftermath", 0, pairs.length), pairs.sort());
 });
 
 test("fleet simulation: failures with agents, without and with both → no fence without a split, and one command ends a split", async () => {

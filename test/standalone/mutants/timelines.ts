@@ -169,7 +169,7 @@ export const TIMELINES: readonly Mutant[] = [
     patches: [
       {
         file: SIDES,
-        search: "claimOf(a.head, b.head) - claimOf(b.head, a.head)",
+        search: "claimOf(a.head, b.head, bothServe) - claimOf(b.head, a.head, bothServe)",
         replace: "a.hosts.length - b.hosts.length",
       },
     ],
@@ -206,16 +206,35 @@ export const TIMELINES: readonly Mutant[] = [
     trial: { kind: "test", file: "test/simulated/fleet/sim.test.ts", name: "operator's mistakes" },
   },
   {
-    name: "split-old-hosts-outlast-an-outage",
-    story: "Forgotten hosts serve while the restored cluster is down, and then keep it fenced.",
+    name: "split-silence-ends-wait",
+    story: "Holdfast 0.8: a stray host stopped waiting when another host rebooted, and took over.",
     patches: [
       {
-        file: "src/cluster/recovery/split.ts",
-        search: "supersedes(writer, ours.head)",
-        replace: "false",
+        file: "src/cluster/recovery/waits.ts",
+        search: "rest.length < quorumSize(wait.voterUrls.length)",
+        replace: "!others.some((host) => leads(host) && isAt(host, rest))",
       },
     ],
-    trial: { kind: "test", file: "test/simulated/fleet/sim.test.ts", name: "operator's mistakes" },
+    trial: { kind: "histories", scope: "wrong-restore-no-agents" },
+  },
+  {
+    name: "split-wait-is-not-stored",
+    story: "A stray host that restarts while its cluster is down serves its old data.",
+    patches: [
+      {
+        file: "src/cluster/supervisor/supervisor.ts",
+        search: "waitFile.waitOf(member.id)",
+        replace: "undefined",
+      },
+    ],
+    trial: { kind: "test", file: "test/simulated/fleet/sim.test.ts", name: "stray host" },
+  },
+  {
+    name: "split-restore-outranks-majority",
+    story:
+      "Holdfast 0.8: one write to a host that was restored behind a partition stopped the majority.",
+    patches: [{ file: SIDES, search: '"restored" && bothServe', replace: '"restored" && false' }],
+    trial: { kind: "test", file: "test/simulated/fleet/sim.test.ts", name: "stray host" },
   },
   {
     name: "split-restored-agent-ignores-callers",

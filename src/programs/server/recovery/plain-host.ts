@@ -24,13 +24,17 @@ export function openDirectory(http: HttpClient, config: Ports, logger: Logger): 
 }
 
 export function openPlainHost(
-  { name, advertisePeerUrls, dataDirectory, flags }: ServerConfig,
-  parts: Pick<PlainHostOptions, "directory" | "end" | "logger" | "member" | "replaced">,
+  { name, advertisePeerUrls, initialCluster, dataDirectory, flags }: ServerConfig,
+  parts: Pick<
+    PlainHostOptions,
+    "directory" | "end" | "logger" | "member" | "replaced" | "waitFile"
+  >,
 ): PlainHost {
   return new PlainHost({
     ...parts,
     name,
     advertisedUrls: advertisePeerUrls,
+    listedUrls: initialCluster.flatMap(({ peerUrls }) => peerUrls),
     dataDirectory,
     servesAlone: flags["force-new-cluster"] || flags.replica,
     electionTimeoutMs: flags["election-timeout"],

@@ -24,7 +24,13 @@ import {
   untilStarted,
 } from "#member";
 import type { StartMode } from "#recovery";
-import { factsRoutes, type PeerDirectory, type PlainHost, ReplacedFile } from "#supervisor";
+import {
+  factsRoutes,
+  type PeerDirectory,
+  type PlainHost,
+  ReplacedFile,
+  WaitFile,
+} from "#supervisor";
 import { ThreadMonitor } from "#thread";
 import {
   checkInitialCluster,
@@ -154,7 +160,10 @@ async function attempt(
     onReplaced: () => end("replaced"),
     onRemoved: () => end("removed"),
   });
-  const replaced = directory && (await ReplacedFile.open(hostDisk, config));
+  const files = directory && {
+    replaced: await ReplacedFile.open(hostDisk, config),
+    waitFile: await WaitFile.open(hostDisk, config.dataDirectory),
+  };
   const outcome = await openMember({ ...options, auth }, previous);
   if (outcome.kind !== "started") return parts.close().then(() => outcome);
 
@@ -163,7 +172,7 @@ async function attempt(
   const leftMs = closeInTime(member, parts);
   const running = { ...bound, member, peers: network.peers, ...parts.add(recordAddress(member)) };
   const recovery =
-    directory && replaced && openPlainHost(config, { member, directory, replaced, logger, end });
+    directory && files && openPlainHost(config, { ...files, member, directory, logger, end });
   const services = startFeatures(running, health);
   if (mustAsk) void fetchFirstRevocations(running, health).then(admitClients);
   if (recovery !== undefined) await startRecovery(recovery, parts);

@@ -115,7 +115,11 @@ export function disaster(world: World, sight: Sight, host: Holder): Move[] {
     ...named,
     ...backups.filter(({ name }) => text.includes(`backups in ${name} `)).map((one) => one.log),
   ];
-  const incarnations = [...log.shown, ...named.map(({ cluster }) => cluster.incarnation)];
+  const awaited = text.includes("It waits for the side of") ? [host.data.wait!] : [];
+  const incarnations = [
+    ...log.shown,
+    ...[...named, ...awaited].map(({ cluster }) => cluster.incarnation),
+  ];
   const truth = { ...chosen(world, log, shown), shown: [...new Set(incarnations)] };
   if (plan.kind === "keep") {
     const { waived, replaces } = choiceOf(reports[0], plan);

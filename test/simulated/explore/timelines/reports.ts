@@ -92,6 +92,8 @@ export function hostReport(sight: Sight, host: Host): HostReport {
         : undefined,
     lineage: lineageOn(host),
     replacedBy: data?.replacedBy,
+    waitsFor: member && data.wait,
+    listedUrls: [],
     isRemoved: data?.state === "removed",
     backups: "none",
     neighbors: [],

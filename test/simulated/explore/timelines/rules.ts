@@ -2,8 +2,10 @@
  * The rules of docs/operating/split-brain.md as properties, checked by the truth in the logs. It
  * also has the moves by which a side comes to serve or to wait, which stand for passing time.
  */
-import { dataStep } from "#recovery";
+import { isDeepStrictEqual } from "node:util";
+import { dataStep, type Wait } from "#recovery";
 import { settled } from "../../../../src/cluster/fleet/record.ts";
+import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
 import { firstOwnEntry, covers, isOneCluster, isPrefix, type Log } from "./log.ts";
 import { commit, type Quorum, quorumOf, type Sight } from "./raft.ts";
 import { hostReports, responds } from "./reports.ts";
@@ -18,13 +20,13 @@ import {
 } from "./world.ts";
 import { areSplit } from "./writers.ts";
 
-function withService(hosts: readonly Holder[], service: Data["service"]): Holder[] {
-  return hosts.map((host) => ({ ...host, data: { ...host.data, service } }));
+function withService(hosts: readonly Holder[], service: Data["service"], wait?: Wait): Holder[] {
+  return hosts.map((host) => ({ ...host, data: { ...host.data, service, wait } }));
 }
 
 function serviceOf(side: Quorum): Data["service"] {
   const has = (service: Data["service"]) => side.some(({ data }) => data.service === service);
-  return has("waits") ? "waits" : has("serves") ? "serves" : undefined;
+  return has("serves") ? "serves" : has("waits") ? "waits" : undefined;
 }
 
 /** Whether an operator who was shown a host of `loser` chose `winner`. */
@@ -46,12 +48,13 @@ function departureOf(log: Log | undefined, other: Log): Log | undefined {
 
 /**
  * 1 for a restore or recovery that has accepted writes, -1 for one that has not, -2 for a cluster
- * that never had a write, and else 0.
+ * that never had a write, and else 0. If `bothServe`, a restore with writes has only -0.5.
  */
-function claimOf(log: Log, other: Log): number {
+function claimOf(log: Log, other: Log, bothServe: boolean): number {
   const start = departureOf(log, other);
   if (start === undefined) return log.writes === 0 ? -2 : 0;
-  return (log.writes & ~start.writes & CLIENT_WRITES) === 0 ? -1 : 1;
+  if ((log.writes & ~start.writes & CLIENT_WRITES) === 0) return -1;
+  return bothServe && log.record.formerUrls === undefined ? -0.5 : 1;
 }
 
 function rivalsOf({ quorums }: Sight, side: Quorum): Quorum[] {
@@ -76,8 +79,19 @@ export function checkGivingWay(sight: Sight, side: Quorum): string | undefined {
   if (own === undefined && serving.length > 0) return undefined;
   const equals = rivals.filter((other) => serviceOf(other) === own);
   if (equals.length === 0) return "a side gives way to one that does not serve";
-  const isAhead = ([{ data }]: Quorum): boolean => claimOf(log, data.log) > claimOf(data.log, log);
+  const isAhead = ([{ data }]: Quorum): boolean =>
+    claimOf(log, data.log, own === "serves") > claimOf(data.log, log, own === "serves");
   return equals.every(isAhead) ? "of two equal sides, the wrong one gives way" : undefined;
+}
+
+/** A side stops waiting only after a choice, or on a report of the side that it waits for. */
+function checkRelease({ hosts }: Sight, side: Quorum): string | undefined {
+  const { log } = side[0].data;
+  const isSilent = ({ voterUrls, cluster }: Wait): boolean =>
+    !log.shown.includes(cluster.incarnation) &&
+    !hosts.some(({ name }) => voterUrls.includes(urlsOf(name)[0]));
+  const isAlone = side.every(({ data }) => data.wait !== undefined && isSilent(data.wait));
+  return isAlone ? "silence ends a wait" : undefined;
 }
 
 /** A side is fenced, is released, or has served for long enough to be the incumbent. */
@@ -85,11 +99,11 @@ export function serviceMoves(sight: Sight): Move[] {
   return sight.quorums.flatMap((side): Move[] => {
     const [leader] = side;
     const who = names(side);
+    const { kind, wait } = dataStep(hostReports(sight, leader));
     const move = (text: string, service: Data["service"], breach?: string): Move[] =>
-      side.every(({ data }) => data.service === service)
+      side.every(({ data }) => data.service === service && isDeepStrictEqual(data.wait, wait))
         ? []
-        : [{ text: `${who} ${text}`, hosts: withService(side, service), breach }];
-    const { kind } = dataStep(hostReports(sight, leader));
+        : [{ text: `${who} ${text}`, hosts: withService(side, service, wait), breach }];
     if (kind === "fence") return move("are fenced", "waits", checkGivingWay(sight, side));
     if (kind !== "run") return [];
     const rivals = rivalsOf(sight, side).filter((other) => areSplit(side, other));
@@ -99,7 +113,8 @@ export function serviceMoves(sight: Sight): Move[] {
         (one) => serviceOf(one) === "serves" && !wasChosen(leader.data.log, one[0].data.log),
       );
     const breach = isLate ? "a side starts to serve beside one that serves" : undefined;
-    if (serviceOf(side) === "waits") return move("are released", undefined, breach);
+    if (serviceOf(side) === "waits")
+      return move("are released", undefined, breach ?? checkRelease(sight, side));
     return move("serve", "serves", breach);
   });
 }
@@ -117,17 +132,17 @@ export function settlingMoves(sight: Sight): Move[] {
 
 /** All hosts of one cluster restart, or go without a leader for a while. */
 export function outageMoves({ hosts }: World): Move[] {
-  const active = hosts.filter(hasData).filter(({ data }) => data.service !== undefined);
+  const active = hosts.filter(hasData).filter(({ data }) => data.service === "serves");
   return [...Map.groupBy(active, ({ data }) => data.log.cluster.incarnation).values()].map(
     (side) => ({ text: `${names(side)} restart`, hosts: withService(side, undefined) }),
   );
 }
 
-/** Hosts that stay without a leader no longer count as serving or waiting. */
+/** Hosts that stay without a leader no longer count as serving. */
 export function lapseMoves(sight: Sight): Move[] {
   const hosts = sight.hosts
     .filter(hasData)
-    .filter((host) => host.data.service !== undefined && quorumOf(sight, host) === undefined);
+    .filter((host) => host.data.service === "serves" && quorumOf(sight, host) === undefined);
   const text = `${names(hosts)} stay without a leader`;
   return hosts.length === 0 ? [] : [{ text, hosts: withService(hosts, undefined) }];
 }

@@ -1,5 +1,5 @@
 /** One state of the search: the hosts, their backups, and how much of each bound is used. */
-import type { ClusterRef } from "#recovery";
+import type { ClusterRef, Wait } from "#recovery";
 import type { BootstrapVote } from "../../../../src/cluster/fleet/host/bootstrap.ts";
 import { cached, type Log } from "./log.ts";
 
@@ -16,6 +16,8 @@ export interface Data {
   readonly replacedBy?: ClusterRef | undefined;
   /** Undefined while the member has only just started, and in scopes without `tracksService`. */
   readonly service?: "serves" | "waits" | undefined;
+  /** The stored wait. It outlasts the process, and `service` is then "waits". */
+  readonly wait?: Wait | undefined;
   /** What had been applied, without a lineage, when the host was upgraded. */
   readonly upgradedAt?: Log | undefined;
 }
@@ -65,7 +67,8 @@ export function hasData(host: Host): host is Holder {
 
 export function changed(host: Holder, changes: Partial<Data>): Holder {
   const data = { ...host.data, isInOffice: false, isReleased: false, ...changes };
-  return { ...host, data: data.state === "running" ? data : { ...data, service: undefined } };
+  const keepsService = data.state === "running" || data.wait !== undefined;
+  return { ...host, data: keepsService ? data : { ...data, service: undefined } };
 }
 
 export function started(host: Host, log: Log, id: string, upgradedAt?: Log): Holder {
@@ -116,7 +119,13 @@ function keyOfHost({ name, ticket, bootstrapVote, data }: Host): string {
   if (data === undefined) return host + (bootstrapVote?.ticket ?? "");
   const { log, id, state, isInOffice, isQuarantined, replacedBy, upgradedAt } = data;
   const flags = `${state[1]}${isInOffice ? "o" : ""}${isQuarantined ? "q" : ""}${data.isReleased ? "r" : ""}`;
-  return [host, log.serial, id, flags, replacedBy?.id, upgradedAt?.serial, data.service].join(" ");
+  const service = [
+    data.service,
+    data.wait?.cluster.incarnation,
+    data.wait?.voterUrls,
+    data.wait?.index,
+  ];
+  return [host, log.serial, id, flags, replacedBy?.id, upgradedAt?.serial, ...service].join(" ");
 }
 
 export function keyOf({ hosts, backups, used }: World): string {

@@ -18,6 +18,8 @@ export function checkWriters(sight: Sight): string | undefined {
     );
     if (writers.includes(side) && kin.some((other) => areSplit(side, other)))
       return "two sides in contact take writes";
+    // A side goes on waiting for one that has stopped, until an operator chooses.
+    if (side.some(({ data }) => data.wait !== undefined)) continue;
     if (!writers.includes(side) && kin.every((other) => isCopy(side, other)))
       return "a side is fenced, and none serves in its place";
   }
