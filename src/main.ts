@@ -26,6 +26,7 @@ const PROGRAMS: Readonly<Record<Verb, Program>> = {
       stdout: (text) => printAll(STDOUT, text),
       stderr: (text) => printAll(STDERR, text),
       isTerminal: process.stderr.isTTY,
+      restoreDraft: async (...words) => (await import("#utl/restore")).restoreDraft(...words),
       env: process.env,
     });
   },

@@ -20,7 +20,11 @@ export {
   withLocation,
 } from "./location/location.ts";
 export { chainsOf } from "./timelines/read-timelines.ts";
-export { loggedRestore, restoreBackups } from "./restore/restore-backups.ts";
+export {
+  loggedRestore,
+  restoreBackups,
+  type RestoreBackupsOptions,
+} from "./restore/restore-backups.ts";
 export { permitToRestore, relatedTo } from "./restore/restore-permit.ts";
 export type { RetentionPolicy, RetentionTier } from "./upload/retention.ts";
 export { type BackupTimeline, chooseTimeline } from "./timelines/succession.ts";

@@ -4,9 +4,9 @@
  */
 import { isWithout, permitByConsent, SPANS } from "#lineage";
 import { array, type Infer, object } from "#schema";
-import type { DisasterPlan } from "./disaster-check.ts";
-import { isUnreplaced } from "./disaster-sides.ts";
-import { CLUSTER_REF, type HostFacts, type Hosts } from "./facts.ts";
+import { checkDisaster, type DisasterPlan } from "./disaster-check.ts";
+import { type BackupSide, isUnreplaced } from "./disaster-sides.ts";
+import { CLUSTER_REF, type ClusterRef, type HostFacts, type Hosts } from "./facts.ts";
 import { areRelated, withoutForks } from "./forks.ts";
 import { isSameCluster, isStopping } from "./hosts.ts";
 
@@ -45,6 +45,27 @@ export async function untilOthersStop(
   for (let waited = 0; waited < STOP_TIMEOUTS; waited += 1) {
     if (!isOtherSideRunning(await host.freshHosts())) return;
     await pause();
+  }
+}
+
+/**
+ * After a restore: discards the writes that the replaced clusters accepted until they stopped, as
+ * the question announced. Any other cluster needs a question of its own.
+ */
+export async function discardLateWrites(
+  host: { freshHosts(): Promise<Hosts>; keep(plan: DisasterPlan): Promise<void> },
+  { replaces }: DisasterPlan,
+  backups: () => Promise<readonly BackupSide[] | string>,
+  pause: () => Promise<unknown>,
+): Promise<void> {
+  const wasShown = (one: ClusterRef): boolean =>
+    replaces.some((other) => isSameCluster(one, other));
+  for (let round = 0; round < STOP_TIMEOUTS; round += 1) {
+    // A write that was in flight when its host stopped serving may still be committed.
+    await pause();
+    const { plan } = checkDisaster(await host.freshHosts(), 0, await backups());
+    if (plan?.kind !== "keep" || !plan.replaces.every(wasShown)) return;
+    await host.keep(plan);
   }
 }
 

@@ -2,6 +2,7 @@ export {
   CHOICE,
   type Choice,
   choiceOf,
+  discardLateWrites,
   hasGivenWay,
   untilOthersStop,
 } from "./choice.ts";
@@ -57,6 +58,7 @@ export {
   preferredHost,
   succeeds,
 } from "./hosts.ts";
+export { checkRestore, restoreText } from "./restore-check.ts";
 export { hasWrongUrl, isListedByOtherCluster } from "./restored-url.ts";
 export { nextSeatStep, seatOf, type SeatStep } from "./seats.ts";
 export { succeedOneCluster } from "./split.ts";

@@ -10,7 +10,7 @@ import { text } from "node:stream/consumers";
 import { entryName } from "#datadir";
 import { errorText } from "#base";
 import { withSocketPath } from "#host";
-import type { DisasterCheck, DisasterPlan } from "#recovery";
+import type { BackupSide, DisasterCheck, DisasterPlan, Hosts } from "#recovery";
 
 /** The agent's default --data-dir. */
 export const AGENT_DATA_DIRECTORY = "/var/lib/holdfast";
@@ -22,13 +22,28 @@ const OUTDATED: DisasterCheck = {
   refusal: "what was shown is no longer current, and nothing was changed; run the command again",
 };
 
+/** What the command needs to prepare a restore, and to say what it discards. */
+export interface RestoreSite {
+  readonly hosts: Hosts;
+  readonly backups: readonly BackupSide[];
+  /** The server's --backup-location, which may be empty, and how it reaches a bucket. */
+  readonly location: string;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly allowsInstanceMetadata: boolean;
+}
+
 export interface AgentHandlers {
   check(): Promise<DisasterCheck>;
-  /** Performs the recovery. Resolves with the summary text once the cluster serves requests. */
-  carryOut(plan: DisasterPlan): Promise<string>;
+  checkRestore(): Promise<DisasterCheck & { readonly site: RestoreSite }>;
+  /**
+   * Performs the recovery, or the restore of the draft with the ID `draftId`. Resolves with the
+   * summary text once the cluster serves requests.
+   */
+  carryOut(plan: DisasterPlan, draftId: string): Promise<string>;
 }
 
 export interface AgentReply extends Pick<DisasterCheck, "refusal" | "text"> {
+  readonly site?: RestoreSite;
   /** The proposed action. Sending its `id` back confirms exactly the plan shown. */
   readonly offer?: Pick<DisasterPlan, "isContested" | "kind"> & { readonly id: number };
 }
@@ -41,10 +56,12 @@ export async function serveAgentSocket(
   let isRecovering = false;
   let offered: { readonly id: number; readonly plan: DisasterPlan } | undefined;
   const answer = async (request: string): Promise<AgentReply> => {
-    const { plan, ...reply } = isRecovering ? BUSY : await handlers.check();
+    const [verb, id, draftId = "", newestRevision] = request.split(" ");
+    const isRestore = verb === "restore" || draftId !== "";
+    if (isRecovering) return BUSY;
+    const { plan, ...reply } = await (isRestore ? handlers.checkRestore() : handlers.check());
     if (isRecovering) return BUSY;
     if (plan === undefined) return reply;
-    const [verb, id] = request.split(" ");
     if (verb !== "recover") {
       // Use a random ID. A command that is waiting at its prompt may still confirm an offer from an
       // earlier socket or process, and that ID must not match this offer.
@@ -55,14 +72,13 @@ export async function serveAgentSocket(
       };
     }
     if (offered?.id !== Number(id) || offered.plan.kind !== plan.kind) return OUTDATED;
+    // Empty hosts may have created a cluster while the operator was reading.
+    if (isRestore && plan.replaces.length > offered.plan.replaces.length) return OUTDATED;
     isRecovering = true;
     try {
-      return {
-        text: await handlers.carryOut({
-          ...offered.plan,
-          revisionSeen: Math.max(offered.plan.revisionSeen, plan.revisionSeen),
-        }),
-      };
+      const revisions = [offered.plan.revisionSeen, plan.revisionSeen, Number(newestRevision ?? 0)];
+      const agreed = { ...offered.plan, revisionSeen: Math.max(...revisions) };
+      return { text: await handlers.carryOut(agreed, draftId) };
     } finally {
       isRecovering = false;
     }
@@ -98,7 +114,7 @@ function refusalOf(error: unknown): DisasterCheck {
 /** Sends one request to the agent that runs on `directory`. Undefined if there is none. */
 export async function askAgent(
   directory: string,
-  request: "check" | `recover ${number}`,
+  request: "check" | "restore" | `recover ${string}`,
 ): Promise<AgentReply | undefined> {
   if (!existsSync(`${directory}/${SOCKET}`)) return undefined;
   const socket = await withSocketPath(directory, SOCKET, dial);

@@ -8,6 +8,7 @@ import { resolve } from "node:path";
 import { assert, printableLines, shellLine } from "#base";
 import { userLines } from "#base/user-text";
 import {
+  BACKUP_ACCESS_FLAGS,
   CliExit,
   type CliOutput,
   type Command,
@@ -15,9 +16,11 @@ import {
   type Flags,
   type FlagSpec,
   type Invocation,
+  pathFlag,
   type Program,
   runProgram,
   switchFlag,
+  textFlag,
 } from "#cli";
 import { finishInterrupted, pathsOf } from "#datadir";
 import { DirectoryInUse, type DirectoryLock, explainFileError, hostDisk } from "#host";
@@ -43,13 +46,15 @@ import {
   type RecoveryAssessment,
 } from "./verdict.ts";
 import { AGENT_DATA_DIRECTORY } from "./agent-socket.ts";
-import { recoverThroughAgent } from "./with-agent.ts";
+import { type RestoreDraft, restoreThroughAgent } from "./restore.ts";
+import { type Dialog, recoverThroughAgent } from "./with-agent.ts";
 
 export interface DisasterIo extends CliOutput {
   /** Whether stderr, where progress is shown, is a terminal. */
   readonly isTerminal: boolean;
   /** By default, peers are asked over the network. */
   readonly askPeer?: AskPeer | undefined;
+  readonly restoreDraft: RestoreDraft;
 }
 
 type DisasterCommand = Command<Invocation<DisasterIo>>;
@@ -116,13 +121,57 @@ const RECOVER: DisasterCommand = {
   },
 };
 
+const RESTORE: DisasterCommand = {
+  usage: "[options] [<data-dir>]",
+  arity: [0, 1],
+  description:
+    "Run it on one host, with its agent or member running. It shows what would be lost, and asks " +
+    "for confirmation. All hosts then move their data aside and join the restored cluster.",
+  examples: [
+    {
+      line: "holdfast disaster restore",
+      says: "restore the newest state in the host's --backup-location",
+    },
+    { line: 'holdfast disaster restore --to-time "10m ago"', says: "restore an earlier state" },
+    { line: "holdfast disaster restore --from snap.db", says: "restore a snapshot file" },
+  ],
+  flags: [
+    pathFlag("from", "", "snapshot file or backup location; default the host's --backup-location"),
+    { ...textFlag("to-revision", "", "restore the state at this revision"), valueName: "number" },
+    textFlag("to-time", "", 'restore the state at this time: RFC 3339, or "10m ago"'),
+    textFlag("incarnation", "", "the cluster incarnation to use, as `utl backup list` shows it"),
+    ...BACKUP_ACCESS_FLAGS,
+    switchFlag(
+      "skip-hash-check",
+      "skip the integrity check; required for a copy of member/snap/db",
+    ),
+    switchFlag("yes", "restore without asking for confirmation"),
+  ],
+  run: ({ io }, directories, flags) =>
+    exitWith(
+      (async () => {
+        const restore = { flags, env: io.env ?? {}, restoreDraft: io.restoreDraft };
+        const directory = directoryIn(directories, io);
+        const exitCode = await inDialog(directory, true, flags, io, (dialog) =>
+          restoreThroughAgent(directory, dialog, restore),
+        );
+        if (exitCode !== undefined) return exitCode;
+        throw new Error(
+          `${await whyUnanswered(directory)}; start the agent or member, with an empty data ` +
+            "directory if its data is unusable, and run: holdfast disaster restore DATA-DIR",
+        );
+      })(),
+    ),
+};
+
 export const DISASTER: Program<Invocation<DisasterIo>> = {
   name: "holdfast disaster",
-  summary: "recovers a cluster that has permanently lost a majority of its members, or has split",
+  summary: "recovers a cluster that has lost its quorum or has split, or restores a backup",
   description: `Examples:
   holdfast disaster
   holdfast disaster /var/lib/etcd
   holdfast disaster recover /var/lib/etcd --yes
+  holdfast disaster restore --to-time "10m ago"
 
 If the lost members can be started again with their disks, on the same hosts or on other hosts with
 the same addresses, do that instead: a recovery can lose acknowledged writes.
@@ -148,6 +197,11 @@ docs/operating/quorum-loss.md.`,
       summary: "Turns the survivor with the newest data into a single-member cluster",
       load: async () => RECOVER,
     },
+    {
+      name: "restore",
+      summary: "Takes the whole cluster back to a backup or a snapshot file",
+      load: async () => RESTORE,
+    },
   ],
 };
 
@@ -158,6 +212,7 @@ export function runDisaster(words: readonly string[], io: DisasterIo): Promise<n
     env: io.env ?? {},
     isTerminal: io.isTerminal,
     askPeer: io.askPeer,
+    restoreDraft: io.restoreDraft,
     stdout: (text) => io.stdout(printableLines(text)),
     // Keep a leading carriage return, which progress lines use to overwrite the previous line.
     stderr: (text) => io.stderr(text.replace(/(?!^\r)[^]+/, printableLines)),
@@ -182,27 +237,49 @@ async function withRunning(
   io: DisasterIo,
 ): Promise<number | undefined> {
   if (directories.length > 1) return undefined;
-  const directory = resolve(directories[0] ?? (io.env?.["ETCD_DATA_DIR"] || AGENT_DATA_DIRECTORY));
+  const directory = directoryIn(directories, io);
+  const exitCode = await inDialog(directory, through === "agent or member", flags, io, (dialog) =>
+    recoverThroughAgent(directory, dialog),
+  );
+  if (exitCode !== undefined || directories.length > 0) return exitCode;
+  throw new FlagError(
+    `${await whyUnanswered(directory)}; give the data directory: holdfast disaster DATA-DIR`,
+  );
+}
+
+function directoryIn([given]: readonly string[], { env }: DisasterIo): string {
+  return resolve(given ?? (env?.["ETCD_DATA_DIR"] || AGENT_DATA_DIRECTORY));
+}
+
+/**
+ * Runs `work` with the process on `directory`, which must be an agent unless `reachesMember`.
+ * Resolves with the exit code, or with undefined if no such process responds.
+ */
+async function inDialog(
+  directory: string,
+  reachesMember: boolean,
+  flags: Flags,
+  io: DisasterIo,
+  work: (dialog: Dialog) => Promise<boolean | undefined>,
+): Promise<number | undefined> {
   // All prompts share one line reader, because closing a reader closes stdin.
   let lines: AsyncGenerator<string> | undefined;
   const confirm = async (question: string) =>
     flags.on("yes") || (await askYes(question, io, (lines ??= userLines(process.stdin, "stdin"))));
   try {
     const ask = (): Promise<boolean | undefined> =>
-      recoverThroughAgent(directory, { stdout: (text) => io.stdout(text), confirm });
-    let isRecovered = await ask();
-    if (isRecovered === undefined && through === "agent or member") {
-      if ((await lockError(directory)) instanceof DirectoryInUse)
-        isRecovered = await withRequestedSocket(directory, ask);
-    }
-    if (isRecovered !== undefined) return isRecovered ? Exit.SUCCESS : Exit.REFUSED;
+      work({ stdout: (text) => io.stdout(text), confirm });
+    let isDone = await ask();
+    if (
+      isDone === undefined &&
+      reachesMember &&
+      (await lockError(directory)) instanceof DirectoryInUse
+    )
+      isDone = await withRequestedSocket(directory, ask);
+    return isDone === undefined ? undefined : isDone ? Exit.SUCCESS : Exit.REFUSED;
   } finally {
     await lines?.return(undefined);
   }
-  if (directories.length > 0) return undefined;
-  throw new FlagError(
-    `${await whyUnanswered(directory)}; give the data directory: holdfast disaster DATA-DIR`,
-  );
 }
 
 /** What the directory's lock says about why no agent or member has answered. */

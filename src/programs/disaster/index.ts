@@ -1,3 +1,3 @@
 export { AGENT_DATA_DIRECTORY } from "./agent-socket.ts";
 export { runDisaster } from "./command.ts";
-export { recoverStopped } from "./with-agent.ts";
+export { recoverStopped, restoreStopped } from "./with-agent.ts";

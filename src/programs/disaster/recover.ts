@@ -51,10 +51,17 @@ import {
   systemDigests,
   systemEntropy,
 } from "#host";
-import { isWithout, type Permit, permitByConsent, withDecision, writeLineage } from "#lineage";
+import {
+  isWithout,
+  type Lineage,
+  type Permit,
+  permitByConsent,
+  withDecision,
+  writeLineage,
+} from "#lineage";
 import { CHECKPOINT_KEY } from "#mvcc";
 import type { Disk } from "#io";
-import type { DisasterPlan } from "#recovery";
+import { type DisasterPlan, type HostFacts, memberUrlsOf } from "#recovery";
 import { createWal, readWal, SEGMENT_BYTES } from "#wal";
 import { encodeStateDigest, RECORDS } from "#wire";
 import { copyStore } from "./copy-store.ts";
@@ -90,6 +97,11 @@ export interface RecoverOptions {
   readonly isCopy?: boolean;
   /** In a fleet: the zones of the hosts that respond, the recovered one first. */
   readonly zones?: readonly string[];
+  /** In a restore, the survivor is only the source of the data. It replaces that of this host. */
+  readonly onto?: SurvivorPaths & {
+    readonly logged: Lineage | undefined;
+    readonly facts: HostFacts;
+  };
   /** Called with a progress message as each step begins. */
   readonly onStep: (text: string) => void;
 }
@@ -131,10 +143,11 @@ export async function readRecovered(place: SurvivorPaths): Promise<IntactSurvivo
  */
 export async function recover(survivor: IntactSurvivor, options: RecoverOptions): Promise<void> {
   const { disk, onStep } = options;
-  const { directory, walDirectory } = survivor;
+  const target = options.onto ?? { ...survivor, logged: survivor.storedWrites.logged };
+  const { directory, walDirectory } = target;
   const place = { disk, paths: pathsOf(directory, walDirectory) };
   const label = new Date(systemClock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, "");
-  const move: RecoveryMove = { kind: "recovery", label, wal: planWal(survivor) };
+  const move: RecoveryMove = { kind: "recovery", label, wal: planWal(target) };
   const plan = recoveryPaths(place, move);
   await discardDraft(disk, plan);
   try {
@@ -144,10 +157,10 @@ export async function recover(survivor: IntactSurvivor, options: RecoverOptions)
     throw error;
   }
   for (const made of [plan.draft, plan.wal?.draft]) {
-    if (made !== undefined) giveOwner(place.paths.member, made);
+    if (made !== undefined) giveOwner(pathsOf(survivor.directory).member, made);
   }
   onStep("installing the recovered data");
-  await moveMemberAside(place, move, options.permit, survivor.storedWrites.logged);
+  await moveMemberAside(place, move, options.permit, target.logged);
 }
 
 /**
@@ -183,13 +196,14 @@ interface DraftOptions extends RecoverOptions {
 async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promise<void> {
   const { disk, plan, onStep } = options;
   const { draft } = plan;
-  const inner = innerPath(survivor);
+  const target = options.onto ?? survivor;
+  const inner = innerPath(target);
   const innerLog = inner === undefined ? undefined : `${pathsOf(draft).member}/${inner}`;
   const paths = await openDataDirectory(disk, draft, plan.wal?.draft ?? innerLog);
   const own = pathsOf(survivor.directory, survivor.walDirectory);
   await copyStores(disk, own, paths, onStep);
   for (const kept of ["compat", "revocations"] as const) {
-    const bytes = await readRequired(disk, own[kept]);
+    const bytes = await readRequired(disk, pathsOf(target.directory)[kept]);
     if (bytes !== undefined) await writeWhole(disk, paths[kept], bytes);
   }
   // An interrupted snapshot install leaves two stores. The WAL determines which is valid.
@@ -295,10 +309,14 @@ function recordSuccession(
   backend: Backend,
   { log, members }: IntactSurvivor,
   { clusterId, incarnation }: { readonly clusterId: bigint; readonly incarnation: string },
-  { isCopy, replaces, zones = [] }: RecoverOptions,
+  { isCopy, replaces, zones = [], onto }: RecoverOptions,
 ): void {
-  const fleet = backend.get("cluster", RECORDS.fleet.key)?.toString();
-  const lost = {
+  // A restore keeps what the operator has last asked of the fleet, and not what the backup says.
+  const { cluster, member } = onto?.facts ?? {};
+  const fleet = member?.record
+    ? JSON.stringify(member.record)
+    : backend.get("cluster", RECORDS.fleet.key)?.toString();
+  const lost = cluster ?? {
     id: formatId(log.clusterId),
     incarnation: backend.get("cluster", CLUSTER_INCARNATION)?.toString(),
   };
@@ -313,7 +331,10 @@ function recordSuccession(
         isCopy,
         replaces,
         memberId: formatId(log.memberId),
-        peerUrls: members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)),
+        peerUrls: [
+          ...members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1)),
+          ...(onto ? memberUrlsOf(onto.facts) : []),
+        ],
         zones,
       }),
     ),

@@ -52,8 +52,12 @@ export function survivorText(survivor: Survivor): string {
     ]);
   rows.push(["integrity", integrityOf(survivor)]);
   if (store?.mark !== undefined) rows.push(["recovered", "yes, and not started since"]);
-  const lines = rows.map(([name, value]) => `  ${name.padEnd(13)} ${value}`);
-  return [directory, ...lines, ...faults.map((fault) => `  FAULT         ${fault}`), ""].join("\n");
+  return [
+    directory,
+    ...rowLines(rows),
+    ...faults.map((fault) => `  FAULT         ${fault}`),
+    "",
+  ].join("\n");
 }
 
 function roleOf({ isIncomplete, currentAtMs }: Survivor, own: MemberRecord | undefined): string {
@@ -200,6 +204,22 @@ export function recoveredText(survivor: IntactSurvivor, isForked = false): strin
     ["kept", kept.join(", ")],
     ["lost writes", `holdfast utl diff DATA-OF-A-LOST-HOST${since}`],
   ] as const;
-  const lines = rows.map(([name, value]) => `  ${name.padEnd(13)} ${value}`);
-  return [`${directory} is now a single-member cluster.`, ...lines, ""].join("\n");
+  return [`${directory} is now a single-member cluster.`, ...rowLines(rows), ""].join("\n");
+}
+
+export function restoredText(
+  { log, store: { mark, revision } }: IntactSurvivor,
+  hadData: boolean,
+): string {
+  const rows = [
+    ["cluster", formatId(log.clusterId)],
+    ["keys", `${mark?.before.keys}`],
+    ["revision", `${revision} (was ${mark?.before.revision}); older revisions are compacted`],
+    ...(hadData ? [["kept", `${mark?.keptDirectory}`] as const] : []),
+  ] as const;
+  return ["The cluster is restored.", ...rowLines(rows), ""].join("\n");
+}
+
+function rowLines(rows: readonly (readonly [string, string])[]): string[] {
+  return rows.map(([name, value]) => `  ${name.padEnd(13)} ${value}`);
 }

@@ -2,13 +2,23 @@
  * Recovery on a host whose agent or member is running. `holdfast disaster` shows the plan and asks
  * the operator to confirm it, and the running process carries it out.
  */
-import type { DisasterPlan } from "#recovery";
+import { openStoreReadOnly } from "#backend";
+import { entryName, inspectStoredWrites, pathsOf } from "#datadir";
+import { hostDisk } from "#host";
+import { permitByConsent } from "#lineage";
+import type { DisasterPlan, HostFacts } from "#recovery";
 import { type AgentReply, askAgent } from "./agent-socket.ts";
-import { recoverByConsent } from "./recover.ts";
+import { readRecovered, recover, recoverByConsent } from "./recover.ts";
+import { restoredText } from "./report.ts";
 import { type SurvivorPaths, readSurvivor } from "./survivor.ts";
-import { assessSurvivors } from "./verdict.ts";
+import { assessSurvivors, isIntact } from "./verdict.ts";
 
-const UNCHANGED = "Nothing was changed. To recover without being asked, add --yes.\n";
+const QUESTIONS = {
+  keep: "Keep this host's data, and discard those writes?",
+  recover: "Rebuild the cluster from this host's data?",
+  restore: "Replace the data of the whole cluster with the restored state?",
+};
+export const UNCHANGED = "Nothing was changed. To recover without being asked, add --yes.\n";
 const HALF_DONE =
   "Your first answer stays in effect. The hosts with those later writes keep their data, and " +
   "stay\n" +
@@ -47,23 +57,20 @@ export async function recoverThroughAgent(
 /**
  * Shows the action that the agent proposes, and has the agent carry it out if the operator agrees.
  */
-async function confirm(
+export async function confirm(
   directory: string,
   { text, offer }: AgentReply,
   dialog: Dialog,
   declined: string,
+  details: readonly (string | number)[] = [],
 ): Promise<boolean> {
   if (offer === undefined) throw new Error("the agent or member offers no action; try again");
-  const isKept = offer.kind === "keep";
   dialog.stdout(`${text}\n`);
-  const question = isKept
-    ? "Keep this host's data, and discard those writes?"
-    : "Rebuild the cluster from this host's data?";
-  if (!(await dialog.confirm(question))) {
+  if (!(await dialog.confirm(QUESTIONS[offer.kind]))) {
     dialog.stdout(declined);
     return false;
   }
-  const result = await askAgent(directory, `recover ${offer.id}`);
+  const result = await askAgent(directory, `recover ${[offer.id, ...details].join(" ")}`);
   if (result === undefined || result.refusal !== undefined) {
     throw new Error(result?.refusal ?? "the agent or member has stopped; start it and try again");
   }
@@ -83,4 +90,32 @@ export async function recoverStopped(
     throw new Error([...survivor.faults, ...refusals].join("; "));
   }
   return (await recoverByConsent(chosen, { ...plan, zones, onStep: () => undefined })).text;
+}
+
+/**
+ * Replaces the data of the host, whose member is stopped, with the draft of a restore. `before` is
+ * the host's last report with its member running. Returns the summary text.
+ */
+export async function restoreStopped(
+  place: SurvivorPaths,
+  { draftId, before }: { readonly draftId: string; readonly before: HostFacts },
+  plan: DisasterPlan,
+  zones: readonly string[],
+): Promise<string> {
+  if (!/^[0-9a-f]+$/.test(draftId)) throw new Error("the request names no restored data");
+  const directory = `${place.directory}/${entryName("restoreDraft", draftId)}`;
+  const draft = await readSurvivor({ directory, walDirectory: undefined });
+  if (!isIntact(draft)) throw new Error(`nothing was changed: ${draft.faults.join("; ")}`);
+  const paths = pathsOf(place.directory, place.walDirectory);
+  const { logged } = await inspectStoredWrites({ disk: hostDisk, paths }, (store) =>
+    openStoreReadOnly(store, "structure"),
+  );
+  // The question covered the writes that this host has accepted since.
+  const permit = permitByConsent(draft.storedWrites.logged, [
+    ...plan.shown,
+    ...(logged ? [logged] : []),
+  ]);
+  const onto = { ...place, logged, facts: before };
+  await recover(draft, { ...plan, disk: hostDisk, permit, zones, onto, onStep: () => undefined });
+  return restoredText(await readRecovered(place), before.hasData);
 }

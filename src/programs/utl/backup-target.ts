@@ -48,23 +48,24 @@ export interface BackupTarget {
 
 /** Reads which backup to restore. Undefined without `--from`. Throws CliError or FlagError. */
 export function readTarget(flags: Flags): BackupTarget | undefined {
+  if (flags.isGiven("from")) return { location: flags.text("from"), target: readTargetIn(flags) };
+  if (flags.isGiven("identity")) {
+    throw badArgs("--identity needs --from; decrypt a single file with `age -d -i KEY_FILE`");
+  }
+  if (!TARGET_FLAGS.some(({ name }) => flags.isGiven(name))) return undefined;
+  throw badArgs("--incarnation, --to-revision and --to-time need --from");
+}
+
+/** Reads which state to restore from a backup location. Throws CliError or FlagError. */
+export function readTargetIn(flags: Flags): RestoreTarget {
   const hasRevision = flags.isGiven("to-revision");
   const hasTime = flags.isGiven("to-time");
-  const hasIncarnation = flags.isGiven("incarnation");
-  if (!flags.isGiven("from")) {
-    if (flags.isGiven("identity")) {
-      throw badArgs("--identity needs --from; decrypt a single file with `age -d -i KEY_FILE`");
-    }
-    if (!hasRevision && !hasTime && !hasIncarnation) return undefined;
-    throw badArgs("--incarnation, --to-revision and --to-time need --from");
-  }
   if (hasRevision && hasTime) {
     throw badArgs("give --to-revision or --to-time, not both");
   }
-  const target = {
-    ...(hasIncarnation ? { incarnation: flags.text("incarnation") } : {}),
+  return {
+    ...(flags.isGiven("incarnation") ? { incarnation: flags.text("incarnation") } : {}),
     ...(hasRevision ? { revision: readDecimal(flags, "to-revision") } : {}),
     ...(hasTime ? { timeMs: readTime(flags, "to-time", systemClock.wallMs()) } : {}),
   };
-  return { location: flags.text("from"), target };
 }

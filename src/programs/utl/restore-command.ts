@@ -1,8 +1,7 @@
 /** `snapshot restore`: creates the data directory of a member of a new cluster (UT-03, UT-04). */
 import { resolve } from "node:path";
-import { closing, unexpandedPath } from "#base";
-import { openLmdbBackend } from "#backend";
-import { loggedRestore, restoreBackups, SAFE_BUMP, withLocation } from "#backup";
+import { unexpandedPath } from "#base";
+import { loggedRestore, SAFE_BUMP } from "#backup";
 import {
   BACKUP_ACCESS_FLAGS,
   badArgs,
@@ -14,21 +13,15 @@ import {
   switchFlag,
   textFlag,
 } from "#cli";
-import { formatId, pathsOf, type RestoredMember, restoreSnapshot } from "#datadir";
-import { hostDisk, sha256OfFile, systemClock, systemDigests, systemTimers } from "#host";
+import { formatId, pathsOf, type RestoredMember } from "#datadir";
 import { calledAs } from "#host/process-name";
-import { permitToBeginAlone } from "#lineage";
-import { checksumIn } from "#snapshot";
 import { BACKUP_FLAGS, checkBackupLocation, readTarget } from "./backup-target.ts";
 import { checkMembers } from "./initial-cluster.ts";
 import { type LogLine, lineWriter } from "./log-lines.ts";
-import { refuseNonFile, withPlainSnapshot } from "./restore-input.ts";
-import { withRestoreTarget } from "./restore-target.ts";
+import { refuseNonFile } from "./restore-input.ts";
+import { type NewMember, restoreFile, restoreLocation } from "./restore-source.ts";
 import type { UtlCommand } from "./types.ts";
 import { decimalFlag, readDecimal } from "./values.ts";
-
-/** The same default as etcd's. */
-const TOKEN_DEFAULT = "etcd-cluster";
 
 export const restore: UtlCommand = {
   usage: "[options] <file> | --from <location>",
@@ -95,7 +88,6 @@ export const restore: UtlCommand = {
       throw badArgs(`snapshot restore ${problem}`);
     }
     const revisionBump = readBump(flags);
-    const skipHashCheck = flags.on("skip-hash-check");
     readDecimal(flags, "initial-memory-map-size");
     await checkInput(backups?.location, snapshotPath);
     const member = newMemberOf(flags);
@@ -112,33 +104,14 @@ export const restore: UtlCommand = {
       if (warning !== undefined) lineWriter(io, "warn")(warning, {});
     }
     log("restoring snapshot", fields);
-    const restored = await withRestoreTarget(member, () =>
-      backups === undefined
-        ? withPlainSnapshot(snapshotPath, member.dataDirectory, async (plainPath) =>
-            restoreSnapshot({
-              ...member,
-              ...(!flags.isGiven("initial-cluster-token") && {
-                clusterToken: await tokenOf(plainPath),
-              }),
-              snapshotPath: plainPath,
-              permit: permitToBeginAlone,
-              skipHashCheck,
-              revisionBump: revisionBump ?? fileBump(),
-            }),
-          )
-        : withLocation(
-            backups.location,
-            { disk: hostDisk, ...readBackupAccess(flags, io) },
-            (location) =>
-              restoreBackups({
-                ...member,
-                ...loggedRestore({ info: log, warn: lineWriter(io, "warn") }, revisionBump),
-                location,
-                target: backups.target,
-                skipDigests: skipHashCheck,
-              }),
-          ),
-    );
+    const restored = await (backups === undefined
+      ? restoreFile(snapshotPath, member, revisionBump ?? fileBump())
+      : restoreLocation(
+          backups,
+          readBackupAccess(flags, io),
+          member,
+          loggedRestore({ info: log, warn: lineWriter(io, "warn") }, revisionBump),
+        ));
     logMembers(restored, log);
     for (const alarm of restored.droppedAlarms) {
       log("dropped an alarm of the old cluster", { alarm });
@@ -153,20 +126,8 @@ async function checkInput(location: string | undefined, snapshotPath: string): P
   await checkBackupLocation(location, "to restore a snapshot, give it without --from");
 }
 
-/**
- * Derives the cluster token from the snapshot file's checksum, if it has one. Every host that
- * restores the file gets the same token, but it differs from the lost cluster's token. Cluster and
- * member IDs derive from the token, so an old member that comes back cannot join the new cluster.
- */
-async function tokenOf(snapshotPath: string): Promise<string> {
-  return closing(hostDisk.open(snapshotPath, "read"), async (file) => {
-    const checksum = await checksumIn(file);
-    return checksum === undefined ? TOKEN_DEFAULT : `restored-${checksum.toString("hex")}`;
-  });
-}
-
 /** Returns the restore options that are the same for a snapshot file and for scheduled backups. */
-function newMemberOf(flags: Flags) {
+function newMemberOf(flags: Flags): NewMember {
   const name = flags.text("name");
   const members = parseInitialCluster(flags.text("initial-cluster"));
   checkMembers(members, name, parsePeerUrls(flags.text("initial-advertise-peer-urls")));
@@ -176,14 +137,9 @@ function newMemberOf(flags: Flags) {
     members,
     dataDirectory: flags.text("data-dir") || `${name}.etcd`,
     walDirectory: flags.text("wal-dir") || undefined,
-    clusterToken: hasToken ? flags.text("initial-cluster-token") : TOKEN_DEFAULT,
+    clusterToken: hasToken ? flags.text("initial-cluster-token") : undefined,
     acceptsOpenAccess: flags.on("without-auth"),
-    disk: hostDisk,
-    clock: systemClock,
-    timers: systemTimers,
-    digests: systemDigests,
-    openBackend: (directory: string) => openLmdbBackend({ directory, isDraft: true }),
-    sha256OfFile,
+    skipHashCheck: flags.on("skip-hash-check"),
   };
 }
 

@@ -77,6 +77,7 @@ const ROWS = {
   oldFlags: ["used-flags", "member", "keeps", "keeps", "keeps"],
   restoreMark: ["restore.unfinished", "datadir", "refuses", "refuses", "keeps"],
   restoreScratch: ["restore.scratch/", "backup", "keeps", "refuses", "keeps"],
+  restoreDraft: ["restore.draft-*/", "disaster", "agent", "keeps", "keeps"],
   recoveryDraft: ["disaster.draft/", "disaster", "refuses", "keeps", "keeps"],
   oldRecovery: ["disaster.ready/", "disaster", "refuses", "removes", "removes"],
   oldMove: ["agent.moving", "fleet", "agent", "removes", "removes"],

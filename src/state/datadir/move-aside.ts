@@ -116,8 +116,9 @@ async function replace(place: DataPlace, move: RecoveryMove): Promise<string> {
   const { disk, paths } = place;
   const { draft, kept, wal } = recoveryLayout(move);
   // Move rejoin.json too. If it stayed, the next start would move the recovered data aside.
-  const isRejoining = await disk.exists(paths.rejoin);
-  const own = MOVED.filter(({ kind }) => isRejoining || kind !== "rejoin").map(({ path }) => path);
+  // A host that is restored may have no `member`.
+  const own: string[] = [];
+  for (const { path } of MOVED) if (await disk.exists(`${paths.root}/${path}`)) own.push(path);
   const renames = between("<data>", kept, own);
   if (wal !== undefined) {
     renames.push(...between("<wal>", wal.kept, await separateWalFiles(place)));

@@ -98,7 +98,7 @@ export function permitToBegin(
 /** Like `permitToBegin`, when the operator was shown every reachable host and backup. */
 export function permitByConsent(own: Lineage | undefined, shown: readonly Lineage[]): Permit {
   const waived = own === undefined ? [] : spansToDiscard(own, shown);
-  return new Permit([own], waived.length > 0, waived);
+  return new Permit([own, ...shown], waived.length > 0, waived);
 }
 
 /** A permit to restore a single snapshot file, where there is no host or backup to compare with. */

@@ -8,7 +8,7 @@ import type { BackupSide } from "#recovery";
 import { backupAccess } from "../config/backup-access.ts";
 import type { ServerConfig } from "../config/config.ts";
 
-export { recoverStopped } from "#disaster";
+export { recoverStopped, restoreStopped } from "#disaster";
 
 export async function readBackups(
   config: ServerConfig,

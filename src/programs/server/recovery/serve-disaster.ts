@@ -10,10 +10,13 @@ import { type Logger, sleep, waitAtMost } from "#io";
 import {
   type BackupSide,
   checkDisaster,
+  checkRestore,
+  discardLateWrites,
   type DisasterPlan,
   hasGivenWay,
   type HostFacts,
   type Hosts,
+  unreadBackupsText,
   untilOthersStop,
 } from "#recovery";
 import type { ServerConfig } from "../config/config.ts";
@@ -30,6 +33,9 @@ const SERVICE_IS_BACK =
   'moved, the hosts at the old addresses stay out too. "holdfast health" shows them.\n';
 const NEW_AGENTS = "New hosts join by themselves.\n";
 const NEW_MEMBERS = 'Add new hosts with "holdfast ctl member add" (docs/operating/cluster.md).\n';
+
+/** The variables that say how to reach a bucket. */
+const BUCKET_VARIABLE = /^(AWS_|SSL_CERT_FILE$|(HTTPS?|NO)_PROXY$)/i;
 
 const CHOSEN_TOO =
   "the other side was chosen at the same time, so this host's data is out of service, but not " +
@@ -71,23 +77,52 @@ export function serveDisaster(options: DisasterOptions): ReturnType<typeof serve
           : [];
       return { ...check, text: check.text + notes.map((note) => `${note}\n`).join("") };
     },
-    carryOut: async (plan) => {
+    checkRestore: async () => {
+      const found = await backupsOrError(options);
+      const backups = typeof found === "string" ? [] : found;
+      const hosts = await host.freshHosts();
+      const site = {
+        ...{ hosts, backups, location: config.backup?.location ?? "" },
+        env: Object.fromEntries(
+          Object.entries(process.env).filter(([name]) => BUCKET_VARIABLE.test(name)),
+        ),
+        allowsInstanceMetadata: config.flags["backup-instance-metadata"],
+      };
+      const notes = [
+        ...(typeof found === "string" ? [unreadBackupsText(found)] : []),
+        ...(options.zones?.().notes ?? []),
+      ];
+      return {
+        ...checkRestore(hosts, backups),
+        text: notes.map((note) => `${note}\n`).join(""),
+        site,
+      };
+    },
+    carryOut: async (plan, draftId) => {
       const before = host.report();
+      const pause = (): Promise<unknown> => sleep(systemTimers, config.flags["election-timeout"]);
       let text = "This host's data is kept. Any host with other data moves it aside, and joins.\n";
       if (plan.kind === "keep") {
         logger.warn("discarding the writes of another timeline, as the operator asked");
         await host.keep(plan);
       } else {
-        logger.warn("recovering the cluster from this host's data, as the operator asked");
+        const source = plan.kind === "restore" ? "a backup" : "this host's data";
+        logger.warn(`recovering the cluster from ${source}, as the operator asked`);
         const zones = options.zones?.().names ?? [];
-        const { recoverStopped } = await import("./disaster-work.ts");
-        text = await host.withMemberStopped(() => recoverStopped(place, plan, zones));
+        const { recoverStopped, restoreStopped } = await import("./disaster-work.ts");
+        text = await host.withMemberStopped(() =>
+          plan.kind === "restore"
+            ? restoreStopped(place, { draftId, before }, plan, zones)
+            : recoverStopped(place, plan, zones),
+        );
         text += `\n${SERVICE_IS_BACK}${options.zones ? NEW_AGENTS : NEW_MEMBERS}`;
         await options.serving();
       }
-      if (plan.isContested)
-        await untilOthersStop(host, () => sleep(systemTimers, config.flags["election-timeout"]));
-      if (hasGivenWay(before, host.report())) throw new Error(CHOSEN_TOO);
+      const chosen = plan.kind === "restore" ? host.report() : before;
+      if (plan.isContested) await untilOthersStop(host, pause);
+      if (hasGivenWay(chosen, host.report())) throw new Error(CHOSEN_TOO);
+      if (plan.kind === "restore")
+        await discardLateWrites(host, plan, () => backupsOrError(options), pause);
       return text;
     },
   });

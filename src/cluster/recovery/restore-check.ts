@@ -1,0 +1,90 @@
+/**
+ * The plan and the question of `holdfast disaster restore`, which replaces the data of a whole
+ * cluster from one of its hosts. Pure.
+ */
+import { type Lineage, writesLost } from "#lineage";
+import { writesText } from "#runbook";
+import { type DisasterCheck, uncomparedIn } from "./disaster-check.ts";
+import { type BackupSide, clustersOf, highestRevision, silentLines } from "./disaster-sides.ts";
+import type { HostFacts, Hosts } from "./facts.ts";
+import { areInStep, areRivals, storedWritesIn } from "./forks.ts";
+import { isSameCluster, isTakenForCopy, memberUrlsOf, namesOf } from "./hosts.ts";
+
+/** The hosts that a restore on `self` replaces, including `self`. */
+function replacedHosts([self, ...others]: Hosts): HostFacts[] {
+  const isReplaced = (other: HostFacts): boolean =>
+    !self.hasData || isSameCluster(other.cluster, self.cluster) || areRivals(self, other);
+  return [self, ...others.filter(isReplaced)];
+}
+
+/** A host that follows the same leader as `self` may leave out its lineage, which is no newer. */
+function writesOf(host: HostFacts, self: HostFacts): Lineage | undefined {
+  return storedWritesIn(host.omitsLineage && areInStep(self, host) ? self : host).logged;
+}
+
+export function checkRestore(hosts: Hosts, backups: readonly BackupSide[]): DisasterCheck {
+  const refusal = refusalOf(hosts);
+  if (refusal !== undefined) return { text: "", refusal };
+  const replaced = replacedHosts(hosts);
+  const shown = [
+    ...replaced.flatMap((host) => writesOf(host, hosts[0]) ?? []),
+    ...backups.flatMap(({ lineage }) => lineage ?? []),
+  ];
+  const replaces = clustersOf([...replaced, ...(hosts[0].waitsFor ? [hosts[0].waitsFor] : [])]);
+  const revisionSeen = highestRevision(replaced, backups);
+  const plan = { shown, replaces, revisionSeen, isCopy: false, isContested: true };
+  return { text: "", plan: { kind: "restore", ...plan } };
+}
+
+function refusalOf(hosts: Hosts): string | undefined {
+  const [self] = hosts;
+  const holders = hosts.filter(({ hasData }) => hasData);
+  if (!self.hasData && holders.length > 0)
+    return `${self.name} has no data; run this command on one of ${namesOf(holders)}`;
+  if (isTakenForCopy(self)) {
+    return (
+      `the data of ${self.name} comes from another address, so it may be a copy; run this ` +
+      "command on a host of the original, or `holdfast disaster` to make the copy a cluster"
+    );
+  }
+  const unknown = uncomparedIn(hosts);
+  if (unknown.length === 0) return undefined;
+  return (
+    `a member that reports no facts, such as etcd, runs at ${unknown.toSorted().join(", ")}, and ` +
+    "would keep serving the old data; stop it, and add it again after the restore"
+  );
+}
+
+/** What is lost if the state `restored` replaces the data of `hosts`. */
+export function restoreText(
+  hosts: Hosts,
+  backups: readonly BackupSide[],
+  restored: Lineage | undefined,
+): string {
+  const [self] = hosts;
+  const lacked = (theirs: Lineage | undefined): string =>
+    `with ${writesText(writesLost(restored, theirs))} that the restored state lacks`;
+  const holders = replacedHosts(hosts).filter(({ hasData }) => hasData);
+  const lines = [
+    ...holders
+      .map((host) => {
+        const revision = highestRevision([host], []);
+        return `  ${host.name} is at revision ${revision}, ${lacked(writesOf(host, self))}.`;
+      })
+      .sort(),
+    ...silentLines([...memberUrlsOf(self), ...(self.waitsFor?.voterUrls ?? [])], hosts),
+    ...backups
+      .filter(({ lineage }) => writesLost(restored, lineage) !== 0)
+      .map(
+        ({ name, revision, lineage }) =>
+          `  The backups in ${name} reach revision ${revision}, ${lacked(lineage)}.`,
+      ),
+  ];
+  if (lines.length === 0) return "No host that responds has any data.\n";
+  return [
+    "The restore discards these writes, and any that clients make until it is done:",
+    ...lines,
+    "Every host moves its data aside and joins the restored cluster. Restart the clients then.",
+    "",
+  ].join("\n");
+}

@@ -1,0 +1,109 @@
+/**
+ * `holdfast disaster restore`: takes a whole cluster back to a backup, from one running host.
+ *
+ * The command first restores the backup into a draft in the data directory, while the cluster keeps
+ * running. So a bad backup changes nothing, and the question counts the writes that are really
+ * lost. After a yes, the agent or member recovers the draft in place of its own data.
+ */
+import { randomBytes } from "node:crypto";
+import { readdirSync, rmSync, statSync } from "node:fs";
+import { openStoreReadOnly } from "#backend";
+import type { CliOutput, Flags } from "#cli";
+import { entryAt, entryName, inspectStoredWrites, pathsOf } from "#datadir";
+import { hostDisk } from "#host";
+import { restoreText } from "#recovery";
+import { type AgentReply, askAgent, type RestoreSite } from "./agent-socket.ts";
+import { confirm, type Dialog, UNCHANGED } from "./with-agent.ts";
+
+type Env = NonNullable<CliOutput["env"]>;
+
+/** Builds the draft. The code is that of `utl snapshot restore`, which this module cannot import. */
+export type RestoreDraft = (
+  draft: Pick<RestoreSite, "allowsInstanceMetadata" | "env"> & {
+    readonly from: string;
+    readonly directory: string;
+    readonly name: string;
+    readonly peerUrls: readonly string[];
+  },
+  flags: Flags,
+) => Promise<{ newestRevision: number; notes: string[] }>;
+
+interface Restore {
+  readonly flags: Flags;
+  readonly env: Env;
+  readonly restoreDraft: RestoreDraft;
+}
+
+/** Returns whether the cluster was restored, or undefined if nothing runs on the directory. */
+export async function restoreThroughAgent(
+  directory: string,
+  dialog: Dialog,
+  { flags, env, restoreDraft }: Restore,
+): Promise<boolean | undefined> {
+  const first = await askAgent(directory, "restore");
+  if (first === undefined) return undefined;
+  const { hosts, location, ...access } = siteIn(first);
+  const isGiven = flags.isGiven("from");
+  const from = isGiven ? flags.text("from") : location;
+  if (from === "")
+    throw new Error(
+      "this host has no --backup-location; give a snapshot file or a backup location with --from",
+    );
+  const id = randomBytes(8).toString("hex");
+  const draft = `${directory}/${entryName("restoreDraft", id)}`;
+  const interrupted = (): void => {
+    remove(draft);
+    process.exit(130);
+  };
+  // A command that was killed leaves its draft behind.
+  for (const name of readdirSync(directory))
+    if (entryAt(name)?.kind === "restoreDraft") remove(`${directory}/${name}`);
+  process.once("SIGINT", interrupted);
+  try {
+    dialog.stdout(`Reading ${from}. Nothing changes until you confirm.\n`);
+    const [{ name, peerUrls }] = hosts;
+    const source = isGiven
+      ? { env, allowsInstanceMetadata: false }
+      : { ...access, env: bucketEnv(directory, env, access.env) };
+    const { newestRevision, notes } = await restoreDraft(
+      { ...source, from, directory: draft, name, peerUrls },
+      flags,
+    );
+    const { logged } = await inspectStoredWrites(
+      { disk: hostDisk, paths: pathsOf(draft) },
+      (store) => openStoreReadOnly(store, "structure"),
+    );
+    const check = await askAgent(directory, "restore");
+    const site = siteIn(check);
+    const state = [`The restored state is that of revision ${logged?.revision}.`, ...notes];
+    const text = `${state.join("\n")}\n${restoreText(site.hosts, site.backups, logged)}${check?.text}`;
+    return await confirm(directory, { ...check, text }, dialog, UNCHANGED, [id, newestRevision]);
+  } finally {
+    process.off("SIGINT", interrupted);
+    remove(draft);
+  }
+}
+
+function remove(draft: string): void {
+  rmSync(draft, { recursive: true, force: true });
+}
+
+function siteIn(reply: AgentReply | undefined): RestoreSite {
+  if (reply === undefined)
+    throw new Error("the agent or member has stopped; start it and try again");
+  if (reply.site !== undefined && reply.refusal === undefined) return reply.site;
+  // The previous release takes the request for that of a recovery, and sends no site.
+  const advice = reply.site ? "" : "; a restore needs an agent or member that runs this release";
+  throw new Error(`${reply.refusal ?? "nothing was changed"}${advice}`);
+}
+
+/**
+ * The variables with which the server reaches its bucket. It may be less trusted than the caller,
+ * such as root, so it names the files to read only for a caller who is its own user.
+ */
+function bucketEnv(directory: string, own: Env, server: Env): Env {
+  const isOwner = statSync(directory).uid === process.getuid?.();
+  const entries = Object.entries(server).filter(([name]) => isOwner || !name.endsWith("_FILE"));
+  const files = Object.entries(own).filter(([name]) => name.endsWith("_FILE"));
+  return Object.fromEntries([...files, ...entries]);
+}
