@@ -186,6 +186,7 @@ export class Agent {
       ticket: this.#ticket,
       cluster,
       hasData: this.#hasData,
+      dataDirectory: this.#options.settings.dataDirectory,
       stored: local === undefined ? this.#stored : undefined,
       ...(this.#isOpening && { isOpening: true }),
       ...(this.#orphanedWal !== undefined && { orphanedWal: this.#orphanedWal }),

@@ -128,6 +128,8 @@ export const HOST_FIELDS = {
   /** The cluster that the host belongs to, as a member or as a standby. */
   cluster: CLUSTER_REF.optional(),
   hasData: boolean,
+  /** An absolute path, for the commands that findings advise. */
+  dataDirectory: string.optional(),
   /** The member whose data is on the host's disk. Set only while that member is not running. */
   stored: STORED_MEMBER.optional(),
   /** Whether the member in `stored` is being started. */

@@ -1,6 +1,6 @@
 /** Reports a fork to `holdfast health`. Pure. */
 import { coverage, forkSides, type Lineage } from "#lineage";
-import { diagnose, type Finding, type Place } from "#runbook";
+import { diagnose, type Finding, type ForkSide, type Place } from "#runbook";
 import type { HostFacts, Hosts } from "./facts.ts";
 import { areRelated, hasOwnWrites, writesToPreserve } from "./forks.ts";
 import { isLeader, isSameCluster, leaderAmong, mayYetApply, withReplacedStopped } from "./hosts.ts";
@@ -76,6 +76,11 @@ export function forkFindings(hosts: Hosts, place?: Place): Finding[] {
   const namesWith = (side: readonly HostFacts[]): string[] => [
     ...new Set(side.flatMap((host) => sideOf(host, others).hosts.map(({ name }) => name))),
   ];
+  const firstOf = (side: readonly HostFacts[]): ForkSide["at"] => {
+    const [name = ""] = namesWith(side).sort();
+    const { dataDirectory } = hosts.find((host) => host.name === name) ?? {};
+    return dataDirectory === undefined ? undefined : { name, dataDirectory };
+  };
   const isRestoredApart =
     isSameCluster(self.cluster, rival.cluster) &&
     [self, rival].every(({ member }) => member?.isJustRestored === true);
@@ -89,6 +94,7 @@ export function forkFindings(hosts: Hosts, place?: Place): Finding[] {
         hosts: namesWith([self]),
         origin: originOf(self, rival),
         serves: serves(self),
+        at: firstOf([self]),
         hasOtherSnapshot,
       },
       theirs: {
@@ -96,6 +102,7 @@ export function forkFindings(hosts: Hosts, place?: Place): Finding[] {
         hosts: namesWith(apart),
         origin: originOf(rival, self),
         serves: apart.some(serves),
+        at: firstOf(apart),
       },
     }),
   ];

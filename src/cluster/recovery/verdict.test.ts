@@ -244,7 +244,8 @@ test("nextSeatStep: a replaced host → gets a learner only once its writes are 
 });
 
 test("forkFindings: a host without a leader → names all hosts of the side that serves", () => {
-  const [finding] = forkFindings([voter("c", FORKED), A, B]);
+  const [finding] = forkFindings([voter("c", FORKED), { ...A, dataDirectory: "/my data" }, B]);
+  assert.match(finding!.action, /`holdfast disaster '\/my data'` on a$/);
   assert.match(finding!.problem, /served only by a, b$/);
 });
 

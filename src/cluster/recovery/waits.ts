@@ -24,7 +24,7 @@ export function waitFor({ head, hosts }: Side, self: HostFacts): Wait {
 }
 
 export function waitText({ names }: Wait): string {
-  return `the cluster has split, and it waits for the side of ${names}, which served the clients`;
+  return `it waits for ${names}, which served the clients; start that side if it is down`;
 }
 
 /** The wait of this host or of its side, unless it has ended. */

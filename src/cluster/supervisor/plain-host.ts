@@ -153,6 +153,7 @@ export class PlainHost {
       peerUrls: members.find(({ id }) => id === member.id)?.peerUrls ?? advertisedUrls,
       cluster: { id: formatId(running.clusterId), incarnation },
       hasData: true,
+      dataDirectory: this.#options.dataDirectory,
       member: { ...member, members },
       ...lineageFields(storedWritesOf(running)),
       replacedBy: this.#options.replaced.by,

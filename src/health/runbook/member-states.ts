@@ -1,5 +1,5 @@
 /** Problems that a member detects in itself. */
-import { ctlLine } from "#base";
+import { ctlLine, shellLine } from "#base";
 import { flagsAt, replacement } from "./place.ts";
 import { related, type Relations, TWO_TIMELINES, VOTER_EFFECTS } from "./relations.ts";
 import { error, type Facts, list, progress, REDUNDANCY, warning, withCommands } from "./row.ts";
@@ -52,6 +52,8 @@ export interface ForkSide {
   readonly hasOtherSnapshot?: boolean | undefined;
   /** Whether this side serves clients. Undefined if the reporter does not know. */
   readonly serves?: boolean | undefined;
+  /** One host of this side, with its data directory. */
+  readonly at?: { readonly name: string; readonly dataDirectory: string } | undefined;
 }
 
 export function writesText(count: number | undefined): string {
@@ -78,10 +80,17 @@ function lossText(kept: ForkSide, { writes }: ForkSide): string {
   return `keeping ${list(kept.hosts)} loses ${writesText(writes)}`;
 }
 
-const DISASTER = "run `holdfast disaster` with the data directory of a running host";
-const CHOOSE =
-  `${DISASTER} of the side to keep. The other side's hosts then move their data aside and ` +
-  "rejoin; restart their clients (docs/operating/split-brain.md)";
+const CHOOSE = "run `holdfast disaster` on a host of the side to keep";
+const RECOVER =
+  "start any stopped members; if they are lost, run `holdfast disaster` on a survivor";
+
+/** Gives the whole command for the side that serves, which is usually the one to keep. */
+function choiceText(...sides: ForkSide[]): string {
+  const [kept, ...more] = sides.filter(({ serves }) => serves);
+  if (kept?.at === undefined || more.length > 0) return CHOOSE;
+  const command = shellLine("holdfast", "disaster", kept.at.dataDirectory);
+  return `${CHOOSE}, such as \`${command}\` on ${kept.at.name}`;
+}
 
 const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 
@@ -135,7 +144,7 @@ export const MEMBER_STATES = {
       return error(
         `members hold different incarnations of the cluster, ${side(a)} and ` +
           `${side(b)}${descent(a, b)}`,
-        "they do not replicate to each other, and each side may hold the only copy of its data",
+        "each side may hold the only copy of its data",
         CHOOSE,
       );
     },
@@ -154,7 +163,7 @@ export const MEMBER_STATES = {
     return error(
       `${why}the cluster has two timelines: ${sides}`,
       `${lossText(a, b)}, and ${lossText(b, a)}`,
-      CHOOSE,
+      choiceText(a, b),
     );
   }),
   /**
@@ -204,11 +213,8 @@ export const MEMBER_STATES = {
     error(
       `disk rollback detected (${facts.evidence}); it holds revision ${facts.revision}, and ` +
         noLeaderText(facts),
-      "the cluster may be unavailable, and a stopped member may hold the only copy of " +
-        "recent writes",
-      `start any stopped members; if there are none, ${DISASTER} that has the newest data (on ` +
-        "any other host, the command tells you which to use); this may discard acknowledged " +
-        "writes, so the command first shows what the other hosts would lose",
+      "a stopped member may hold the only copy of recent writes",
+      RECOVER,
     ),
   ),
   /**
@@ -219,8 +225,7 @@ export const MEMBER_STATES = {
     error(
       `it kept running after an unnoticed disk rollback (${facts.evidence}); it holds revision ` +
         `${facts.revision}, and ${noLeaderText(facts)}`,
-      "the cluster may be unavailable, and this member and an intact one may each hold " +
-        "acknowledged writes that the other lacks",
+      "it and an intact member may each hold writes that the other lacks",
       `start any stopped members; then ${CHOOSE}`,
     ),
   ),
@@ -232,8 +237,7 @@ export const MEMBER_STATES = {
     error(
       `the leader lacks writes that this member knows to be committed (${facts.evidence}); ` +
         `it holds revision ${facts.revision}, and other members were probably rolled back`,
-      "it may hold the only copy of acknowledged writes, and the other members " +
-        "continue without them",
+      "it may hold the only copy of those writes",
       CHOOSE,
     ),
   ),
@@ -245,7 +249,7 @@ export const MEMBER_STATES = {
     error(
       `its log conflicts with the logs of rolled-back members (${facts.evidence}); it holds ` +
         `revision ${facts.revision}, and ${noLeaderText(facts)}`,
-      "the cluster may be unavailable, and it may hold the only copy of acknowledged writes",
+      "it may hold the only copy of acknowledged writes",
       CHOOSE,
     ),
   ),
@@ -273,10 +277,8 @@ export const MEMBER_STATES = {
     (facts: Facts<Unreplaced & { incarnation: string | undefined }>) =>
       error(
         `it has lost its data and cannot rejoin, because ${noLeaderText(facts)}`,
-        "the cluster may be unavailable, and another member may hold the only copy of the data",
-        "if its volume is not mounted, stop it, mount the volume and start it; otherwise " +
-          `start any stopped members; if they are lost too, ${DISASTER} that has data, which ` +
-          "discards the writes that no running member has",
+        "another member may hold the only copy of the data",
+        `if its volume is not mounted, mount it and restart; otherwise ${RECOVER}`,
       ),
   ),
   /**

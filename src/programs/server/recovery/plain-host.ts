@@ -1,4 +1,5 @@
 /** Gives the supervisor of a member without an agent its flags, and this process's I/O. */
+import { resolve } from "node:path";
 import { isTlsUrl } from "#base";
 import { holdingTimers, hostDisk, systemClock, systemEntropy, systemTimers } from "#host";
 import type { HttpClient, Logger } from "#io";
@@ -35,7 +36,7 @@ export function openPlainHost(
     name,
     advertisedUrls: advertisePeerUrls,
     listedUrls: initialCluster.flatMap(({ peerUrls }) => peerUrls),
-    dataDirectory,
+    dataDirectory: resolve(dataDirectory),
     servesAlone: flags["force-new-cluster"] || flags.replica,
     electionTimeoutMs: flags["election-timeout"],
     disk: hostDisk,
