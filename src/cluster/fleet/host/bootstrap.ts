@@ -12,7 +12,7 @@
  */
 import { compareKeys } from "#base";
 import { quorumSize } from "#quorum";
-import { namesOf } from "#recovery";
+import { type HostFacts, namesOf } from "#recovery";
 import { type Infer, object, string } from "#schema";
 import { duplicatesAmong, duplicateText } from "../duplicate-ids.ts";
 import { mayVoteIn } from "../record.ts";
@@ -69,23 +69,16 @@ export function decideBootstrap(
         '"holdfast health" there',
     );
   }
+  const orphans = orphanedWalText([self, ...others]);
+  // Do not bootstrap if a host has a WAL without its data directory. The exception is a lone host
+  // with no backups to restore: its member rebuilds the store from the WAL, or exits.
+  if (orphans !== undefined && (isRestore || others.length > 0))
+    return wait(`not creating a cluster, because ${orphans}`);
   if (settled.length > 0) {
     return wait(
       `waiting for cluster ${settled[0]?.cluster?.id}, of which only standbys respond; if all ` +
         `its members are lost for good, stop the agent on ${namesOf(settled)}, remove agent.json ` +
         "from its data directory and start it again",
-    );
-  }
-  const orphans = [self, ...others].flatMap(({ name, orphanedWal }) =>
-    orphanedWal === undefined ? [] : [`${orphanedWal} on ${name}`],
-  );
-  // Do not bootstrap if a host has a WAL without its data directory. The exception is a lone host
-  // with no backups to restore: its member rebuilds the store from the WAL, or exits.
-  if (orphans.length > 0 && (isRestore || others.length > 0)) {
-    return wait(
-      "not creating a cluster, because a WAL is left without its data " +
-        `(${orphans.sort().join(", ")}); stop the agent there, correct --data-dir or its mount, ` +
-        "and start it again; to discard that WAL's writes, move it aside instead",
     );
   }
   if (!mayVoteIn(self.zone, self)) {
@@ -102,6 +95,18 @@ export function decideBootstrap(
   }
   if (bootstrapVote !== undefined) return keepOrRelease(bootstrapVote, others);
   return chooseCandidate(self, others);
+}
+
+/** Names the hosts that have a WAL but no data, which points to a volume that is not mounted. */
+export function orphanedWalText(hosts: readonly HostFacts[]): string | undefined {
+  const orphans = hosts.flatMap(({ name, orphanedWal }) =>
+    orphanedWal === undefined ? [] : [`${orphanedWal} on ${name}`],
+  );
+  if (orphans.length === 0) return undefined;
+  return (
+    `a WAL is left without its data (${orphans.sort().join(", ")}); stop the agent there, correct ` +
+    "--data-dir or its mount, and start it again; to discard that WAL's writes, move it aside instead"
+  );
 }
 
 function chooseCandidate(self: HostReport, others: readonly HostReport[]): BootstrapDecision {

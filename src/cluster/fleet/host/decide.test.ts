@@ -78,3 +78,13 @@ test("bootstrap: the lowest host has voted for this one, while it could not rest
   const [a, b, c] = ["a", "b", "c"].map((name) => host(name, { bootstrapExpect: 3, ticket: name }));
   assert.equal(decideHost(b, [{ ...a, pledge: b.ticket }, c], undefined).kind, "bootstrap-vote");
 });
+
+test("decideHost: the voters have only their WALs, and a standby remembers the cluster → every host names the WALs", () => {
+  const orphan = host("b", { bootstrapExpect: 1, orphanedWal: "/wal" });
+  const standby = host("s", { cluster: CLUSTER });
+  for (const decision of [
+    decideHost(orphan, [standby], undefined),
+    decideHost(standby, [orphan], undefined),
+  ])
+    assert.match(decision.reason, /a WAL is left without its data \(\/wal on b\).*its mount/);
+});

@@ -16,7 +16,12 @@ import {
   successorOf,
 } from "#recovery";
 import { hasSameUrls, type HostReport } from "../report.ts";
-import { type BootstrapDecision, decideBootstrap, type BootstrapVote } from "./bootstrap.ts";
+import {
+  type BootstrapDecision,
+  decideBootstrap,
+  type BootstrapVote,
+  orphanedWalText,
+} from "./bootstrap.ts";
 
 export type HostDecision =
   | BootstrapDecision
@@ -65,7 +70,7 @@ export function decideHost(
   if (self.member !== undefined) return { kind: "none" };
   if (leader === undefined) {
     if (isBeingRestored(self.cluster, memberUrls, others)) return { kind: "forget" };
-    return { kind: "wait", reason: leaderless(self.cluster, own, plain) };
+    return { kind: "wait", reason: leaderless(self.cluster, [self, ...others], plain) };
   }
   const row = leader.members.find(({ peerUrls }) => hasSameUrls(peerUrls, self.peerUrls));
   if (row?.isLearner !== true || leader.record?.invited?.ticket !== self.ticket) {
@@ -147,10 +152,11 @@ function isBeingRestored(
 
 function leaderless(
   cluster: ClusterRef,
-  own: readonly HostReport[],
+  all: readonly HostReport[],
   plain: readonly HostFacts[],
 ): string {
   const { id } = cluster;
+  const own = all.filter((host) => isSameCluster(host.cluster, cluster));
   const ownPlain = plain.filter((host) => isSameCluster(host.cluster, cluster));
   const leader = leaderAmong(ownPlain);
   if (leader !== undefined)
@@ -160,6 +166,8 @@ function leaderless(
     );
   if ([...own, ...ownPlain].some(({ hasData }) => hasData))
     return `no host that responds leads cluster ${id}`;
+  const orphans = orphanedWalText(all);
+  if (orphans !== undefined) return `no member of cluster ${id} runs, and ${orphans}`;
   return (
     `no member of cluster ${id} responds; if all are lost for good, stop this agent and remove ` +
     "agent.json from its data directory, so that it can join another cluster"
