@@ -140,7 +140,11 @@ function chooseCandidate(self: HostReport, others: readonly HostReport[]): Boots
   if (hosts.length < expected) {
     const found = `waiting for ${expected} hosts to bootstrap; found ${namesOf(hosts)}`;
     const hasOutsiders = all.some((host) => !mayVoteIn(host.zone, host));
-    const notes = hasOutsiders ? ["hosts outside --voter-zones do not count"] : [];
+    const silent = [...new Set(silentAmong(all))].sort().join(", ");
+    const notes = [
+      ...(silent === "" ? [] : [`no response from ${silent}`]),
+      ...(hasOutsiders ? ["hosts outside --voter-zones do not count"] : []),
+    ];
     return wait([found, ...notes, ...duplicatesAmong(all).map(duplicateText)].join("; "));
   }
   const refusal = unseenHosts(self, all, lowest.backups === "restorable");

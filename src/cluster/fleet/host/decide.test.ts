@@ -88,3 +88,9 @@ test("decideHost: the voters have only their WALs, and a standby remembers the c
   ])
     assert.match(decision.reason, /a WAL is left without its data \(\/wal on b\).*its mount/);
 });
+
+test("decideHost: too few hosts for a bootstrap → the wait names those that do not respond", () => {
+  const self = host("a", { bootstrapExpect: 3, silent: ["http://c:2380"] });
+  const { reason } = decideHost(self, [host("b", { bootstrapExpect: 3 })], undefined);
+  assert.match(reason, /found a, b; no response from http:\/\/c:2380$/);
+});
