@@ -1,10 +1,11 @@
 /** Two sides of a cluster could each serve, and only one does. */
 import assert from "node:assert/strict";
-import { cpSync } from "node:fs";
+import { cpSync, existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { prove } from "../../support/fixtures/proof.ts";
 import { ctl } from "../../support/harness/ctl.ts";
 import { keepDataOf } from "../../support/harness/disaster.ts";
+import { poll } from "../../support/harness/process.ts";
 import type { Host } from "../fleet/harness.ts";
 import { inBothModes, type Scene, walOf } from "./scene.ts";
 
@@ -120,14 +121,19 @@ inBothModes(
 );
 
 inBothModes(
-  "restore of one host: it serves once its cluster stops, and that returns → it keeps serving, and the others wait",
-  [],
+  "restore of one host: its cluster stops, and it restarts → it waits until it is chosen, and the others then wait",
+  ["no agents"],
   async (scene) => {
     const [h1, h2, h3] = scene.hosts;
     await restoreOne(scene);
     scene.start(h3);
     await h3.server.says(/it was restored from a backup, but/);
-    await scene.kill(h1, h2);
+    await poll("the wait is stored", () => existsSync(`${h3.directory}/member/waits-for.json`));
+    await scene.kill(h1, h2, h3);
+    scene.start(h3);
+    await h3.server.says(/it waits for h1, h2, which served the clients/);
+    await scene.assertRefuses(h3);
+    assert.match(await keepDataOf(h3.directory), /does not respond, so its writes are unknown/);
     await scene.put(h3, "/restored");
     scene.start(h1, h2);
     await scene
