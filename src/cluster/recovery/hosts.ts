@@ -122,7 +122,7 @@ export function lists(host: HostFacts, { peerUrls }: HostFacts): boolean {
   return placesOf(host).some((row) => isAt(row, peerUrls));
 }
 
-/** Whether some address belongs to the clusters of both hosts. It need not be that of either host. */
+/** Whether the clusters of both hosts list some address, which may be a third host's. */
 export function shareAddress(a: HostFacts, b: HostFacts): boolean {
   const theirs = placesOf(b).flatMap(({ peerUrls }) => peerUrls);
   const isShared = lists(a, b) || lists(b, a) || placesOf(a).some((row) => isAt(row, theirs));

@@ -73,9 +73,9 @@ test("verdictOn: hosts were restored apart → one serves if their flags list ea
   const restored = (name: string, listed: string): HostFacts => ({
     ...alone(name, { isJustRestored: true }),
     cluster: { id: name, incarnation: name },
-    listedUrls: [...listed].flatMap((one) => urlsOf(one)),
+    listedUrls: listed.split("").flatMap((one) => urlsOf(one)),
   });
-  assert.equal(fenced(...[..."abc"].map((name) => restored(name, "abc"))), "ab");
+  assert.equal(fenced(...["a", "b", "c"].map((name) => restored(name, "abc"))), "ab");
   assert.equal(fenced(restored("a", "ab"), restored("x", "abx")), "");
 });
 

@@ -40,7 +40,7 @@ export class WaitFile {
     return memberId === formatId(id) ? wait : undefined;
   }
 
-  /** Does nothing if `wait` is saved already, so a failed call can be repeated. Calls must not overlap. */
+  /** Does nothing if `wait` is saved already, so it can be repeated. Calls must not overlap. */
   async save(id: bigint, wait: Wait | undefined): Promise<void> {
     const json = wait && JSON.stringify({ memberId: formatId(id), wait });
     if (json === this.#saved) return;

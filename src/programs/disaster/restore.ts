@@ -17,7 +17,7 @@ import { confirm, type Dialog, UNCHANGED } from "./with-agent.ts";
 
 type Env = NonNullable<CliOutput["env"]>;
 
-/** Builds the draft. The code is that of `utl snapshot restore`, which this module cannot import. */
+/** Builds the draft with the code of `utl snapshot restore`, which this module cannot import. */
 export type RestoreDraft = (
   draft: Pick<RestoreSite, "allowsInstanceMetadata" | "env"> & {
     readonly from: string;
@@ -76,7 +76,8 @@ export async function restoreThroughAgent(
     const check = await askAgent(directory, "restore");
     const site = siteIn(check);
     const state = [`The restored state is that of revision ${logged?.revision}.`, ...notes];
-    const text = `${state.join("\n")}\n${restoreText(site.hosts, site.backups, logged)}${check?.text}`;
+    const loss = restoreText(site.hosts, site.backups, logged);
+    const text = `${state.join("\n")}\n${loss}${check?.text}`;
     return await confirm(directory, { ...check, text }, dialog, UNCHANGED, [id, newestRevision]);
   } finally {
     process.off("SIGINT", interrupted);

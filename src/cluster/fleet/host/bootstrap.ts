@@ -104,8 +104,9 @@ export function orphanedWalText(hosts: readonly HostFacts[]): string | undefined
   );
   if (orphans.length === 0) return undefined;
   return (
-    `a WAL is left without its data (${orphans.sort().join(", ")}); stop the agent there, correct ` +
-    "--data-dir or its mount, and start it again; to discard that WAL's writes, move it aside instead"
+    `a WAL is left without its data (${orphans.sort().join(", ")}); stop the agent there, ` +
+    "correct --data-dir or its mount, and start it again; to discard that WAL's writes, move it " +
+    "aside instead"
   );
 }
 

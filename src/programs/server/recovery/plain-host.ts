@@ -3,7 +3,14 @@ import { resolve } from "node:path";
 import { isTlsUrl } from "#base";
 import { holdingTimers, hostDisk, systemClock, systemEntropy, systemTimers } from "#host";
 import type { HttpClient, Logger } from "#io";
-import { httpFacts, PeerDirectory, PlainHost, type PlainHostOptions } from "#supervisor";
+import {
+  httpFacts,
+  PeerDirectory,
+  PlainHost,
+  type PlainHostOptions,
+  ReplacedFile,
+  WaitFile,
+} from "#supervisor";
 import type { ServerConfig } from "../config/config.ts";
 
 type Ports = Pick<ServerConfig, "listenPeerUrls" | "advertisePeerUrls"> & {
@@ -22,6 +29,16 @@ export function openDirectory(http: HttpClient, config: Ports, logger: Logger): 
     onError: (url, error) => logger.debug("cannot compare data with a peer", { url, error }),
     clock: systemClock,
   });
+}
+
+/** Reads what the host has stored about other sides. Call it before the member opens. */
+export async function openHostFiles(
+  config: ServerConfig,
+): Promise<Pick<PlainHostOptions, "replaced" | "waitFile">> {
+  return {
+    replaced: await ReplacedFile.open(hostDisk, config),
+    waitFile: await WaitFile.open(hostDisk, config.dataDirectory),
+  };
 }
 
 export function openPlainHost(

@@ -24,13 +24,7 @@ import {
   untilStarted,
 } from "#member";
 import type { StartMode } from "#recovery";
-import {
-  factsRoutes,
-  type PeerDirectory,
-  type PlainHost,
-  ReplacedFile,
-  WaitFile,
-} from "#supervisor";
+import { factsRoutes, type PeerDirectory, type PlainHost } from "#supervisor";
 import { ThreadMonitor } from "#thread";
 import {
   checkInitialCluster,
@@ -50,7 +44,7 @@ import { bindPeerPorts, type PeerPorts } from "../listeners/peer-ports.ts";
 import { announce } from "../process/announcement.ts";
 import { openAuthSettings } from "../config/auth-settings.ts";
 import { type ApiExtension, serveClientApi } from "../listeners/client-api.ts";
-import { openDirectory, openPlainHost } from "../recovery/plain-host.ts";
+import { openDirectory, openHostFiles, openPlainHost } from "../recovery/plain-host.ts";
 import { refuseRunningMember } from "./duplicate-member.ts";
 import { type EarlyCallers, recordEarlyCallers } from "./early-callers.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
@@ -160,10 +154,7 @@ async function attempt(
     onReplaced: () => end("replaced"),
     onRemoved: () => end("removed"),
   });
-  const files = directory && {
-    replaced: await ReplacedFile.open(hostDisk, config),
-    waitFile: await WaitFile.open(hostDisk, config.dataDirectory),
-  };
+  const files = directory && (await openHostFiles(config));
   const outcome = await openMember({ ...options, auth }, previous);
   if (outcome.kind !== "started") return parts.close().then(() => outcome);
 

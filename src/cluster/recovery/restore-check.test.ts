@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CLUSTER, host, urlsOf, voter } from "../../../test/support/fixtures/fleet-reports.ts";
+import { chosenOver, lineageOf } from "../../../test/support/fixtures/lineage.ts";
+import { checkRestore, restoreText } from "./restore-check.ts";
+
+const [EARLY, LATE] = [lineageOf("a:5"), lineageOf("a:9")];
+const A = voter("a", LATE, { leader: "a" });
+const B = { ...voter("b", LATE, { leader: "a" }), lineage: undefined, omitsLineage: true };
+
+test("restoreText: the restore has seen the later writes in backups → they count all the same, and a silent host's are unknown", () => {
+  const text = restoreText([A, B], [], chosenOver(EARLY, LATE));
+  assert.match(
+    text,
+    /a is at .* with 4 writes that the restored state lacks\.\n {2}b is at .* with 4 writes/,
+  );
+  assert.ok(text.includes(`${urlsOf("c")[0]} does not respond, so its writes are unknown`));
+});
+
+test("restoreText: the file comes from etcd, and has no lineage → the loss is unknown, not none", () => {
+  const restored = { ...lineageOf(""), unnamedUpTo: 1 };
+  const imported = voter("a", { ...LATE, unnamedUpTo: 3 });
+  assert.match(restoreText([imported], [], restored), /with an unknown number of writes/);
+});
+
+test("checkRestore: it replaces the host's cluster, and not an unrelated one that --join leads to", () => {
+  const members = [{ ...A.member.members[0], peerUrls: urlsOf("x") }];
+  const other = { ...voter("x", lineageOf("z:3"), { members }), cluster: { id: "f" } };
+  const { plan } = checkRestore([A, B, other], []);
+  assert.deepEqual([plan.replaces, plan.shown], [[CLUSTER], [LATE, LATE]]);
+});
+
+test("checkRestore: on a standby, on a copy, or beside etcd → refused, with what to do", () => {
+  const refusalOf = (...hosts) => checkRestore(hosts, []).refusal;
+  assert.match(refusalOf(host("s", { cluster: CLUSTER }), A), /run this command on one of a$/);
+  assert.match(refusalOf({ ...A, peerUrls: urlsOf("x") }), /may be a copy/);
+  assert.match(refusalOf({ ...A, servers: urlsOf("c") }), /such as etcd.*stop it/);
+});
