@@ -178,6 +178,14 @@ test("health: a member passes /health, but its report has no leader → not heal
   assert.equal((await check(fakes, { get })).verdict, "degraded");
 });
 
+test("health: a majority responds, but has no leader → no claim that more may fail", async () => {
+  const found = await check(
+    members(3, "", { a: { state: "alone" }, b: { state: "alone" }, c: { state: "down" } }),
+  );
+  const text = reportText(found, { hasColours: false, columns: 200 });
+  assert.match(text, /2 of 3 voters respond, and have no leader/);
+});
+
 test("health: both sites vote after a recovery → the command that gives one of them all votes", async () => {
   const fakes = members(3, "", { a: { zone: "west" }, b: { zone: "west" }, c: { zone: "east" } });
   const standbys = [{ name: "s", zone: "west", report: { faults: [], findings: [] } }];

@@ -125,7 +125,9 @@ function summaryOf(found: Assessment): string {
     const known = leader === undefined ? "" : `; ${lead}`;
     return `${answer}, ${unknownVoters} could not be checked${known}; ${toDo}`;
   }
-  if (found.findings.some(({ state }) => state === "quorum-unknown")) {
+  // A cluster without a leader tolerates nothing, however many voters respond.
+  const isUnknown = found.findings.some(({ state }) => state === "quorum-unknown");
+  if (isUnknown || (leader === undefined && failureTolerance >= 0)) {
     return `${answer}, and have no leader; ${toDo}`;
   }
   const tolerance =
