@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Backend } from "#backend";
+import { type Backend, CLUSTER_FORCED_OUT } from "#backend";
 import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { sameDigest } from "./state-chain.ts";
 import { DigestingBackend } from "./digesting-backend.ts";
@@ -68,4 +68,9 @@ test("DigestingBackend: the state digest of a store written by etcd is unknown, 
   backend.setApplied({ index: 8, term: 2 });
   await backend.commit();
   assert.equal(new DigestingBackend(new MemoryBackend({ storage })).chain.isKnown, false);
+});
+
+test("DigestingBackend: the list of forced removals, which older members lack, does not change the digest", () => {
+  const put = (backend: Backend): unknown => backend.put("cluster", CLUSTER_FORCED_OUT, bytes("a"));
+  assert.ok(isAlike(put, () => undefined));
 });

@@ -13,6 +13,7 @@ import {
   type AppliedPoint,
   type Backend,
   CLUSTER_ANCESTRY,
+  CLUSTER_FORCED_OUT,
   CLUSTER_LINEAGE,
   CLUSTER_LINEAGE_HEAD,
   CLUSTER_ORIGIN,
@@ -37,6 +38,7 @@ const SCRUB_PROGRESS = "finishedCompactRev";
 const OPTIONAL_ROWS = [
   CLUSTER_ORIGIN,
   CLUSTER_ANCESTRY,
+  CLUSTER_FORCED_OUT,
   CLUSTER_LINEAGE,
   CLUSTER_LINEAGE_HEAD,
   ...Object.values(RECORDS).map(({ key }) => key),

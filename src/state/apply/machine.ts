@@ -212,8 +212,8 @@ class StateMachine implements Machine {
     this.#members.put(member);
   }
 
-  removeMember(id: bigint): void {
-    this.#members.remove(id);
+  removeMember(id: bigint, isForced = false): void {
+    this.#members.remove(id, isForced);
   }
 
   confState(): ConfState | undefined {
@@ -231,6 +231,10 @@ class StateMachine implements Machine {
 
   isRemovedMember(id: bigint): boolean {
     return this.#members.isRemoved(id);
+  }
+
+  wasForcedOut(id: bigint): boolean {
+    return this.#members.wasForcedOut(id);
   }
 
   /** Runs the operation as the user in `header`. An unhandled kind is a compile error. */

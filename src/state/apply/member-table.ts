@@ -4,12 +4,14 @@
  * unquoted number up to 2^64 - 1, which JSON.parse would round (DV-10).
  */
 import { parseJsonObject, stringsOf } from "#base";
-import { type Backend, scanAll } from "#backend";
+import { type Backend, CLUSTER_FORCED_OUT, scanAll } from "#backend";
 import { type ConfState, emptyConfState } from "#wire";
 import { encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
 import type { MemberRecord } from "./types.ts";
 
 const REMOVED = Buffer.from("removed");
+/** How many forced removals are remembered. Beyond that, the oldest count as ordinary ones. */
+const FORCED_OUT_MAX = 256;
 /** Finds the numeric "id" field. It cannot match inside a JSON string, where quotes are escaped. */
 const BARE_ID = /"id"\s*:\s*(\d+)/;
 
@@ -97,7 +99,12 @@ export class MemberTable {
     this.#list = undefined;
   }
 
-  remove(id: bigint): void {
+  /** `isForced` says that no quorum has agreed to the removal. */
+  remove(id: bigint, isForced = false): void {
+    if (isForced) {
+      const ids = [...this.#forcedOut(), rowKey(id).toString()].slice(-FORCED_OUT_MAX);
+      this.#backend.put("cluster", CLUSTER_FORCED_OUT, Buffer.from(ids.join(",")));
+    }
     this.#backend.delete("members", rowKey(id));
     this.#backend.put("members_removed", rowKey(id), REMOVED);
     this.#members.delete(id);
@@ -111,6 +118,14 @@ export class MemberTable {
 
   isRemoved(id: bigint): boolean {
     return this.#removed.has(id);
+  }
+
+  wasForcedOut(id: bigint): boolean {
+    return this.#forcedOut().includes(rowKey(id).toString());
+  }
+
+  #forcedOut(): string[] {
+    return this.#backend.get("cluster", CLUSTER_FORCED_OUT)?.toString().split(",") ?? [];
   }
 }
 

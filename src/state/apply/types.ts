@@ -110,10 +110,12 @@ export interface Machine {
    * configuration change.
    */
   putMember(member: MemberRecord): void;
-  removeMember(id: bigint): void;
+  removeMember(id: bigint, isForced?: boolean): void;
   /** The Raft configuration as of the applied index; undefined if the store never recorded it. */
   confState(): ConfState | undefined;
   putConfState(state: ConfState): void;
   isRemovedMember(id: bigint): boolean;
+  /** Whether `--force-new-cluster` has removed the member, so that no quorum agreed to it. */
+  wasForcedOut(id: bigint): boolean;
   readonly removedMembers: ReadonlySet<bigint>;
 }

@@ -4,7 +4,7 @@
  * The uncommitted tail of the log is kept (etcd drops it), because only the lost members may have
  * known that an acknowledged write was committed. The tail is cut only at its first configuration
  * change. Then changes that make this member the only one are appended and marked as committed.
- * They are ordinary removals, so a member that comes back is told that it was removed.
+ * They differ from ordinary removals only in having no request ID, which marks them as forced.
  */
 import { encodeMemberRecord } from "#apply";
 import { assert, MalformedError } from "#base";

@@ -46,6 +46,8 @@ export const CLUSTER_VERSION = Buffer.from("clusterVersion");
 export const CLUSTER_ORIGIN = Buffer.from("origin");
 /** Key in table `cluster` that lists the earlier incarnations of a restored cluster. */
 export const CLUSTER_ANCESTRY = Buffer.from("ancestry");
+/** Key in table `cluster` that lists the members that `--force-new-cluster` has removed. */
+export const CLUSTER_FORCED_OUT = Buffer.from("forced-out");
 /** Keys in table `cluster` for the lineage, which records the writes that the store holds. */
 export const CLUSTER_LINEAGE = Buffer.from("lineage");
 export const CLUSTER_LINEAGE_HEAD = Buffer.from("lineage-head");

@@ -182,6 +182,7 @@ test("rollback of a majority: only its snapshot shows what it lacks → the inta
   await cluster.close();
 });
 
+/** The follower of the majority stops before it learns that the last write is committed. */
 async function forcedBesideStoppedMajority(seed: number) {
   const cluster = await SimulatedCluster.start({ seed, size: 3 });
   cluster.invariants.check = () => undefined;
@@ -192,23 +193,53 @@ async function forcedBesideStoppedMajority(seed: number) {
   await cluster.put("new", "1");
   for (const node of others) await cluster.settled(node.stop());
   await cluster.settled(forced.start({ forceNewCluster: true }));
-  for (const node of others) await cluster.settled(node.start());
-  await cluster.run(10_000);
   return { cluster, forced, others };
 }
 
-test("known issue: the majority restarts beside a forced member → one of it can exit as removed", async () => {
-  const { cluster } = await forcedBesideStoppedMajority(7);
-  assert.match(cluster.trace.last(400), /m2 info: removed from the cluster/);
-  await cluster.close();
+for (const seed of [1, 2, 6, 7, 10, 11]) {
+  test(`forced cluster: the majority restarts with a further write → it ignores its removal, and the fork is reported, seed ${seed}`, async () => {
+    const { cluster, forced, others } = await forcedBesideStoppedMajority(seed);
+    for (const node of others) await cluster.settled(node.start());
+    await cluster.run(10_000);
+    for (const node of others) assert.equal(await cluster.settled(cluster.getOn(node, "new")), "1");
+    await cluster.until(() => stateOf(forced) === "history-fork", "the report");
+    for (const node of others) node.crash();
+    await untilHealthy(cluster, [forced]);
+    await cluster.close();
+  });
+}
+
+test("forced cluster: a member returns, unaware that its last write was acknowledged → it stays, and the fork is reported", async () => {
+  const { cluster, forced, others } = await forcedBesideStoppedMajority(7);
+  const [returning, leader] = others;
+  cluster.forget(leader);
+  // The cluster remembers that the removal was forced.
+  await cluster.settled(forced.stop());
+  for (const node of [forced, returning]) await cluster.settled(node.start());
+  await cluster.until(() => stateOf(forced) === "history-fork", "the report");
+  assert.equal(cluster.read(returning, "new"), undefined, "the write is only in its log");
+  await cluster.run(10_000);
+  assert.equal(returning.wasRemoved, false);
+  cluster.abandon();
 });
 
-test("forced cluster: the majority was only cut off, and has written since → it ignores its removal, and the fork is reported", async () => {
-  const { cluster, forced, others } = await forcedBesideStoppedMajority(1);
-  for (const node of others) assert.equal(await cluster.settled(cluster.getOn(node, "new")), "1");
-  await cluster.until(() => stateOf(forced) === "history-fork", "the report");
-  for (const node of others) node.crash();
-  await untilHealthy(cluster, [forced]);
+test("removal by a quorum: the member has a write that was never committed → it exits, and no fork is reported", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 11, size: 3 });
+  const removed = await cluster.untilLeader();
+  const { id } = removed;
+  await cluster.put("old", "1");
+  cluster.network.partition([[removed.host], cluster.followers().map(({ host }) => host)]);
+  void cluster.putOn(removed, "lost", "1").catch(() => cluster.note("the put has failed"));
+  await cluster.run(500);
+  removed.crash();
+  await cluster.run(10_000);
+  await cluster.remove(id);
+  await cluster.untilApplied();
+  cluster.network.heal();
+  const { committed, logged } = (await cluster.settled(removed.start())).fleet.writes.all();
+  assert.notDeepEqual(logged, committed);
+  await cluster.until(() => removed.wasRemoved, "its exit");
+  assert.deepEqual(cluster.invariants.forkReports, []);
   await cluster.close();
 });
 

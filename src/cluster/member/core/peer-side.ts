@@ -25,12 +25,9 @@ import type { ReadyLoop } from "./replication/ready-loop.ts";
 import type { CurrentState } from "./store/state-ref.ts";
 import type { MembershipChange } from "./common/types.ts";
 import { promised } from "./common/waiter.ts";
+import { callerWritesText } from "./repair/fork-monitor.ts";
 
-/**
- * This member sends peers its lineage, which lists its writes as spans of the log. These constants
- * limit the number of spans in a request's HTTP header and in a peer report.
- */
-const REQUEST_SPANS_MAX = 4;
+/** Limit on the spans of this member's lineage in a peer report. */
 const REPORT_SPANS_MAX = 32;
 
 export class PeerSide implements PeerHandler {
@@ -65,7 +62,7 @@ export class PeerSide implements PeerHandler {
   }
 
   get lineage(): string {
-    return JSON.stringify(abridged(this.#core.writes.applied, REQUEST_SPANS_MAX));
+    return callerWritesText(this.#core.writes);
   }
 
   timeline(): string {

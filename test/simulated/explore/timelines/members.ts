@@ -49,10 +49,11 @@ function takesEntries(host: Holder, sender: Holder): boolean {
 
 function monitorOn(sight: Sight, host: Holder, applied: Lineage): ForkMonitor {
   const isRemovedMember = (id: bigint): boolean => host.data.log.removed.includes(id.toString(16));
+  const machine = { isRemovedMember, wasForcedOut: () => false, members: () => [] };
   return new ForkMonitor({
     name: host.name,
     state: {
-      current: { alarmSet: { list: () => [] }, machine: { isRemovedMember, members: () => [] } },
+      current: { alarmSet: { list: () => [] }, machine },
     },
     writes: { applied },
     raft: { isLeader: quorumOf(sight, host)?.[0] === host },

@@ -30,7 +30,7 @@ export interface MembershipView {
 
 export interface MembershipTable extends MembershipView {
   putMember(member: MemberRecord): void;
-  removeMember(id: bigint): void;
+  removeMember(id: bigint, isForced: boolean): void;
 }
 
 export interface AddPlan {
@@ -196,7 +196,8 @@ function readContext(change: ConfChange): ChangeContext | undefined {
 export function applyConfChange(change: ConfChange, table: MembershipTable): MembershipEffect {
   const id = change.nodeId;
   if (change.type === ConfChangeType.REMOVE_NODE) {
-    table.removeMember(id);
+    // Only the removals that --force-new-cluster appends have no request ID, here as in etcd.
+    table.removeMember(id, change.id === 0n);
     return { kind: "removed", id };
   }
   const context = readContext(change);

@@ -2,10 +2,11 @@
 import { replacedIds } from "#alarm";
 import { formatId } from "#datadir";
 import type { Clock } from "#io";
-import { coverage, type Lineage, parseLineage } from "#lineage";
+import { abridged, coverage, LINEAGE, type Lineage, parseLineage } from "#lineage";
 import type { PeerCaller } from "#peer-api";
 import { type Hosts, metForkFinding } from "#recovery";
 import type { Finding, Place } from "#runbook";
+import { object, parseAs } from "#schema";
 import type { MemberSettings } from "../common/settings.ts";
 import type { OwnWrites } from "../log/own-writes.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
@@ -18,6 +19,19 @@ import type { CurrentState } from "../store/state-ref.ts";
 const SILENT_TIMEOUTS = 5;
 /** Limit on remembered peers. Peers beyond the limit are not reported. */
 const PEERS_MAX = 32;
+/** Limit on the spans of each lineage in a request's HTTP header. */
+const REQUEST_SPANS_MAX = 4;
+const WITH_LOGGED = object({ logged: LINEAGE });
+
+/**
+ * What a member tells the peers that it calls: the lineage of its applied writes, with that of its
+ * whole log in a further field if the two differ.
+ */
+export function callerWritesText(writes: Pick<OwnWrites, "applied" | "recent">): string {
+  const applied = abridged(writes.applied, REQUEST_SPANS_MAX);
+  const logged = abridged(writes.recent().logged, REQUEST_SPANS_MAX);
+  return JSON.stringify(coverage(applied, logged) === "holds" ? applied : { ...applied, logged });
+}
 
 type State = CurrentState<"alarmSet" | "machine">["current"];
 
@@ -27,7 +41,7 @@ export interface ForkMonitorOptions {
   readonly state: {
     readonly current: {
       readonly alarmSet: Pick<State["alarmSet"], "list">;
-      readonly machine: Pick<State["machine"], "isRemovedMember" | "members">;
+      readonly machine: Pick<State["machine"], "isRemovedMember" | "members" | "wasForcedOut">;
     };
   };
   readonly writes: Pick<OwnWrites, "applied">;
@@ -61,11 +75,15 @@ export class ForkMonitor {
    * Whether a peer's request may be served. Returns false for a removed member that has writes
    * which this member lacks. The removal is not part of that peer's timeline, and the peer would
    * exit if it learned of it.
+   *
+   * A quorum that removes a member has every committed write, so the rest of that member's log does
+   * not count. After a forced removal it does: the member may not know that it was acknowledged.
    */
   admits({ id, peerUrls, lineage: json }: PeerCaller): boolean {
     const { machine, alarmSet } = this.#options.state.current;
     if (!machine.isRemovedMember(id)) return true;
-    const lineage = parseLineage(json);
+    const whole = machine.wasForcedOut(id) ? parseAs(WITH_LOGGED, json ?? "") : undefined;
+    const lineage = whole?.logged ?? parseLineage(json);
     if (lineage === undefined || !this.#lacks(lineage)) return true;
     const hasAskedForIt = replacedIds(alarmSet.list()).includes(id);
     if (hasAskedForIt) return true;
