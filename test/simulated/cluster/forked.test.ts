@@ -40,7 +40,10 @@ async function forkedCluster() {
   await cluster.run(1_500);
   await restart(intact);
   for (const node of others) await reports(node, "rolled-back-no-quorum");
-  assert.match(JSON.stringify(others[0].running.faults()), /host that has the newest data/);
+  assert.match(
+    JSON.stringify(others[0].running.faults()),
+    /start any stopped members.*holdfast disaster/,
+  );
   return { cluster, intact, others, restart };
 }
 
