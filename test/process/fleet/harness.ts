@@ -72,7 +72,7 @@ export class Host implements TestMember {
         ...args,
         "agent",
         `--host-id=id-${this.name}`,
-        `--join=${joinUrls}`,
+        ...(flags.some((flag) => flag.startsWith("--join=")) ? [] : [`--join=${joinUrls}`]),
         ...shared,
       ]),
       ...memberFlags(this, this.directory),

@@ -1,6 +1,6 @@
 /** A cluster has lost its quorum or has two timelines, and one command on either side ends that. */
 import assert from "node:assert/strict";
-import { cpSync, existsSync } from "node:fs";
+import { cpSync, existsSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { pathsOf } from "#datadir";
 import { prove } from "../../support/fixtures/proof.ts";
@@ -161,6 +161,12 @@ inBothModes(
     cpSync(h1.directory, h2.directory, { recursive: true, filter: (path) => !/sock$/.test(path) });
     cpSync(walOf(h1), walOf(h2), { recursive: true });
     scene.start(h2);
+    if (scene.mode !== "agents") {
+      await h2.server.says(/this may be a copy.*delete \S+address\.json/);
+      await h2.kill();
+      rmSync(pathsOf(h2.directory).address);
+      scene.start(h2);
+    }
     await h2.server.says("recovered");
     assert.match(await keepDataOf(h2.directory), /it may be a copy/);
     await h2.kill();
