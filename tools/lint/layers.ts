@@ -156,6 +156,22 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
     ".",
     "startup",
   ],
+  server: [
+    "config/flags",
+    "config",
+    "process",
+    "metrics",
+    "listeners",
+    "parts",
+    "health",
+    "features",
+    "recovery",
+    "conversion",
+    "startup",
+    "agent",
+    "upgrade",
+    ".",
+  ],
 };
 
 /** Only these groups and modules import host. The others are given the interfaces of io. */
@@ -233,7 +249,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/cluster/backup/format/snapshot-reader-worker.ts":
     "src/cluster/backup/format/snapshot-reader-client.test.ts runs it",
   "src/api/load/metered-methods.ts": "test/process/e2e/top.test.ts counts calls of every kind",
-  "src/programs/server/listeners/client-api.ts": "every suite under test/process/e2e/ uses it",
+  "src/programs/server/features/client-api.ts": "every suite under test/process/e2e/ uses it",
   "src/programs/server/listeners/forwarded-certificates.ts":
     "test/process/e2e/certificate-checks.test.ts forwards calls with certificates",
   "src/programs/server/features/all.ts": "every suite under test/process/e2e/ starts them",
@@ -248,7 +264,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
     "test/process/e2e/tracing.test.ts runs it against a collector",
   "src/api/tracing/tracing.ts": "test/process/e2e/tracing.test.ts runs it against a collector",
   "src/programs/server/startup/start-member.ts": "every suite under test/process/e2e/ starts it",
-  "src/programs/server/startup/early-callers.ts":
+  "src/programs/server/recovery/early-callers.ts":
     "test/process/e2e/incarnations.test.ts wipes a first member",
   "src/programs/server/startup/member-options.ts":
     "every suite under test/process/e2e/ opens a member with them",

@@ -21,7 +21,7 @@ import type { ServerConfig } from "../config/config.ts";
 import { prepareAudit } from "../features/audit-log.ts";
 import { prepareV2 } from "../features/v2.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
-import { agentFindings } from "../features/settings.ts";
+import { agentFindings } from "../health/settings.ts";
 import { agentSettingsOf, joinEntriesOf } from "./agent-flags.ts";
 import { publicHostId } from "./host-id.ts";
 import { hostOf, JoinAddresses, SYSTEM_DNS } from "./join-addresses.ts";

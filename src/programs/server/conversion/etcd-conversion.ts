@@ -19,8 +19,8 @@ import { fetchVersions } from "#peer";
 import type { ServerConfig } from "../config/config.ts";
 import { configConflict } from "../config/migration.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
-import { refuseRunningMember } from "../startup/duplicate-member.ts";
-import { refuseForeignMember } from "../startup/foreign-data.ts";
+import { refuseRunningMember } from "../recovery/duplicate-member.ts";
+import { refuseForeignMember } from "../recovery/foreign-data.ts";
 import { askPeers, PEER_RESPONSE_MS_MAX, tryLaterSteps } from "./import-checks.ts";
 
 export async function convert(

@@ -17,9 +17,9 @@ import { announceVersion } from "../process/announcement.ts";
 import { prepareAudit } from "./audit-log.ts";
 import { prepareBackups } from "./backups.ts";
 import { prepareProfiles, prepareTracing } from "./diagnostics.ts";
-import type { Feature, Parts } from "./feature.ts";
-import type { Running, Starting } from "./needs.ts";
-import { startSettings, tlsFileFindings } from "./settings.ts";
+import type { Feature, Parts } from "../parts/feature.ts";
+import type { Running, Starting } from "../parts/needs.ts";
+import { startSettings, tlsFileFindings } from "../health/settings.ts";
 import { prepareV2 } from "./v2.ts";
 
 /**

@@ -10,8 +10,8 @@ import type { RaftMember } from "#member";
 import { diagnose, failing, type Finding } from "#runbook";
 import type { AuditSettings } from "../config/audit-config.ts";
 import { ConfigError } from "../config/config-error.ts";
-import type { Feature, Prepared } from "./feature.ts";
-import type { Starting } from "./needs.ts";
+import type { Feature, Prepared } from "../parts/feature.ts";
+import type { Starting } from "../parts/needs.ts";
 
 /**
  * The audit log's buffer size: five times the longest possible line, which is that of a 1.5 MiB

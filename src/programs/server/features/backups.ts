@@ -14,8 +14,8 @@ import { diagnose } from "#runbook";
 import { IdleOutput } from "../health/idle-output.ts";
 import { backupMetrics } from "../metrics/backup-metrics.ts";
 import { backupAccess } from "../config/backup-access.ts";
-import type { Feature, Prepared } from "./feature.ts";
-import type { Running, Starting } from "./needs.ts";
+import type { Feature, Prepared } from "../parts/feature.ts";
+import type { Running, Starting } from "../parts/needs.ts";
 
 type Needs = Pick<Running, "member" | "movedAtIndex" | "place"> & { readonly health: Collector };
 

@@ -5,8 +5,8 @@ import type { HttpHandler } from "#io";
 import { counter, type MetricSource } from "#prometheus";
 import { failing } from "#runbook";
 import type { Tracing } from "#tracing";
-import type { Feature, Prepared } from "./feature.ts";
-import type { Running, Starting } from "./needs.ts";
+import type { Feature, Prepared } from "../parts/feature.ts";
+import type { Running, Starting } from "../parts/needs.ts";
 
 export async function prepareProfiles(
   starting: Starting,

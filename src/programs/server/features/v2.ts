@@ -8,8 +8,8 @@ import type { ClientLoad } from "#load";
 import { counter, gauge, type MetricSource } from "#prometheus";
 import type { V2Api } from "#v2http";
 import { openV2Expiry } from "#v2http/expiry";
-import type { Feature, Prepared } from "./feature.ts";
-import type { Running, Starting } from "./needs.ts";
+import type { Feature, Prepared } from "../parts/feature.ts";
+import type { Running, Starting } from "../parts/needs.ts";
 
 type Needs = Running & { readonly audit: Audit | undefined; readonly load: ClientLoad };
 

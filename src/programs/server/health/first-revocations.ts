@@ -5,7 +5,7 @@
 import { errorText } from "#base";
 import { pathsOf, readPeers } from "#datadir";
 import { hostDisk } from "#host";
-import type { Running } from "../features/needs.ts";
+import type { Running } from "../parts/needs.ts";
 import type { InEffect } from "./fingerprints.ts";
 import { openExchange, type PreparedHealth } from "./member-health.ts";
 

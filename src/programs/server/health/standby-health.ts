@@ -7,7 +7,7 @@ import { FileCheck, hostDisk, systemClock, systemTimers } from "#host";
 import { type Logger, type Timer, waitAtMost } from "#io";
 import { failing, type Finding } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
-import { agentFindings, tlsFileFindings } from "../features/settings.ts";
+import { agentFindings, tlsFileFindings } from "./settings.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { requireWitness } from "../process/writable-paths.ts";

@@ -35,7 +35,7 @@ import { needsInitialCluster } from "../config/bootstrap-checks.ts";
 import { backupAccess } from "../config/backup-access.ts";
 import { systemResolve } from "../config/same-urls.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
-import { recordEarlyCallers } from "./early-callers.ts";
+import { recordEarlyCallers } from "../recovery/early-callers.ts";
 import { findsLiveCluster } from "./start-mode.ts";
 
 /** The backups in --initial-restore-from are damaged, or cannot be decrypted. */

@@ -22,7 +22,7 @@ import { discoveryOf, startModeOf, queryForEmptyStart } from "./start-mode.ts";
 import { advertised } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { declaredSettings, FLAG_BY_NAME } from "../config/flag-table.ts";
-import type { Bound } from "../features/needs.ts";
+import type { Bound } from "../parts/needs.ts";
 import { systemResolve } from "../config/same-urls.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 

@@ -17,9 +17,9 @@ import type { HttpClient } from "#io";
 import { fetchCluster } from "#peer";
 import { isAt, checkMove } from "#recovery";
 import { waitForCallers } from "#supervisor";
-import type { Feature } from "../features/feature.ts";
-import type { Running, Starting } from "../features/needs.ts";
-import { type EarlyCallers, leadsHere } from "./early-callers.ts";
+import type { Feature } from "../parts/feature.ts";
+import type { Running, Starting } from "../parts/needs.ts";
+import { type EarlyCallers, leadsHere } from "../recovery/early-callers.ts";
 
 /** The timeout for probing a URL. Only the first start at a new address waits for it. */
 const ANSWER_MS_MAX = 2_000;

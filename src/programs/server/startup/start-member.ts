@@ -34,8 +34,8 @@ import {
 import type { ServerConfig } from "../config/config.ts";
 import { peerSecretUseOf } from "../config/tls-config.ts";
 import { prepareFeatures } from "../features/all.ts";
-import { compose, type Feature, type Parts } from "../features/feature.ts";
-import type { Starting } from "../features/needs.ts";
+import { compose, type Feature, type Parts } from "../parts/feature.ts";
+import type { Starting } from "../parts/needs.ts";
 import { fetchFirstRevocations, lacksRevocations } from "../health/first-revocations.ts";
 import { prepareHealth } from "../health/member-health.ts";
 import { placeOf } from "../health/place.ts";
@@ -43,17 +43,17 @@ import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts"
 import { bindPeerPorts, type PeerPorts } from "../listeners/peer-ports.ts";
 import { announce } from "../process/announcement.ts";
 import { openAuthSettings } from "../config/auth-settings.ts";
-import { type ApiExtension, serveClientApi } from "../listeners/client-api.ts";
+import { type ApiExtension, serveClientApi } from "../features/client-api.ts";
 import { openDirectory, openHostFiles, openPlainHost } from "../recovery/plain-host.ts";
-import { refuseRunningMember } from "./duplicate-member.ts";
-import { type EarlyCallers, recordEarlyCallers } from "./early-callers.ts";
+import { refuseRunningMember } from "../recovery/duplicate-member.ts";
+import { type EarlyCallers, recordEarlyCallers } from "../recovery/early-callers.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
 import { refuseDeletingSidecar } from "../conversion/backup-sidecar.ts";
 import { adoptEtcdData } from "../conversion/etcd-import.ts";
-import { refuseForeignMember } from "./foreign-data.ts";
+import { refuseForeignMember } from "../recovery/foreign-data.ts";
 import { memberOptions } from "./member-options.ts";
 import { checkAddress } from "./moved-member.ts";
-import { followPeerScheme } from "../listeners/peer-scheme.ts";
+import { followPeerScheme } from "../features/peer-scheme.ts";
 import { systemResolve } from "../config/same-urls.ts";
 
 /** The total time that shutdown waits for peers and open calls, to stay under 5 s (FR-13). */

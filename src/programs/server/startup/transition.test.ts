@@ -9,7 +9,7 @@ import type { HttpClient } from "#io";
 import { withAgentDefaults } from "../agent/agent-flags.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { resolveConfig } from "../config/server-config.ts";
-import { agentFindings } from "../features/settings.ts";
+import { agentFindings } from "../health/settings.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
 
 type Given = Readonly<Record<string, string>>;

@@ -2,7 +2,7 @@
 import { systemTimers } from "#host";
 import { type HttpHandler, type Logger, plainResponse, waitAtMost } from "#io";
 import { diagnose } from "#runbook";
-import type { Feature } from "../features/feature.ts";
+import type { Feature } from "../parts/feature.ts";
 
 const POLL_MS = 20;
 /** A longer wait is logged, and ends an HTTP request with status 503. */

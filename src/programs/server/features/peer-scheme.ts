@@ -3,7 +3,7 @@ import { errorText, peerAddressOf } from "#base";
 import { systemTimers } from "#host";
 import type { Timer } from "#io";
 import { promised } from "#member";
-import type { Running } from "../features/needs.ts";
+import type { Running } from "../parts/needs.ts";
 
 const RETRY_MS = 1_000;
 

@@ -8,8 +8,8 @@ import { ownCertificateFindings } from "../listeners/certificate-findings.ts";
 import { agentExposure, harmfulPeerExposure, peerExposure } from "../listeners/peer-exposure.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { transitionStep } from "../listeners/transition-step.ts";
-import type { Feature } from "./feature.ts";
-import type { Running } from "./needs.ts";
+import type { Feature } from "../parts/feature.ts";
+import type { Running } from "../parts/needs.ts";
 
 /**
  * Findings about an agent's exposed peer port. The agent logs them itself at startup, since a
