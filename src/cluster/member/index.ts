@@ -30,6 +30,6 @@ export type { MemberPriority } from "./features/priority/priorities.ts";
 export type { QuotaStatus } from "./features/quotas/quota-service.ts";
 export { discover, type Discovery } from "./core/cluster/discovery.ts";
 export { storedWritesOf, memberFacts } from "./facts.ts";
-export { takeNewRegistration } from "./startup/new-registration.ts";
+export { findNewRegistration } from "./startup/new-registration.ts";
 export { promised } from "./core/common/waiter.ts";
 export type { CallingPeer } from "./core/cluster/peer-calls.ts";

@@ -6,10 +6,10 @@
  * still report its health.
  */
 import { assert, sharesUrl } from "#base";
-import { asideLabel, formatId, writeRejoin } from "#datadir";
+import { asideLabel, formatId, type Rejoin, writeRejoin } from "#datadir";
 import type { Disk, Timer, Timers } from "#io";
-import { permitToDiscard } from "#lineage";
-import { storedWritesOf, memberFacts, type RaftMember } from "#member";
+import { type Lineage, type Permit, permitToDiscard, type StoredWrites } from "#lineage";
+import { findNewRegistration, storedWritesOf, memberFacts, type RaftMember } from "#member";
 import type { PeerCaller } from "#peer-api";
 import {
   areInStep,
@@ -79,15 +79,28 @@ export class PlainHost {
   }
 
   /**
-   * Resolves if the cluster has forked and this member must join the other side. The caller must
+   * Resolves if this member must move its data aside and join under a new ID. The caller must
    * then stop the member, and run the resulting function before it restarts the member.
    */
   get leaving(): Promise<() => Promise<void>> {
     return this.#leaving.promise;
   }
 
-  get isReplaced(): boolean {
-    return this.#options.replaced.by !== undefined;
+  /**
+   * Call it when the member has learned of its removal. Resolves to whether the host rejoins under
+   * a new ID, in which case `leaving` resolves too.
+   */
+  async rejoinsAfterRemoval(): Promise<boolean> {
+    const { member, replaced, clock } = this.#options;
+    const isStarting = !member.core.lifecycle.isPublished;
+    // The side that an operator has chosen first removes a member, and then adds its host again.
+    await this.refresh();
+    if (replaced.by !== undefined) return true;
+    const plan = isStarting ? await findNewRegistration(member, clock.wallMs()) : undefined;
+    if (plan === undefined) return false;
+    const why = "this member was removed and added again; moving its data aside and rejoining";
+    this.#leave(plan.note, "committed", () => plan.permit, why);
+    return true;
   }
 
   /**
@@ -278,7 +291,7 @@ export class PlainHost {
   }
 
   #join(successor: HostFacts | undefined): void {
-    const { dataDirectory, member, disk, clock, logger } = this.#options;
+    const { member, clock } = this.#options;
     const seat = successor && seatOf(this.report(), successor);
     assert(seat !== undefined && successor?.member !== undefined, "a member leaves for a seat");
     assert(successor.cluster !== undefined, "a running member has a cluster");
@@ -294,16 +307,27 @@ export class PlainHost {
         ...(row === seat && member.isLearner && { staysLearner: true }),
       })),
     } as const;
+    const why = "moving the data aside to join the side that an operator chose";
+    this.#leave(note, "logged", (data) => permitToDiscard(data, successor.lineage, "allow"), why);
+  }
+
+  /**
+   * The one way in which this host gives up its member's data. The permit is checked once the
+   * member has stopped, because a write that was in flight may have been logged since the decision.
+   */
+  #leave(
+    note: Rejoin,
+    kept: keyof StoredWrites,
+    permitFor: (data: Lineage) => Permit | undefined,
+    why: string,
+  ): void {
+    const { dataDirectory, member, disk, logger } = this.#options;
     this.#leaving.resolve(async () => {
-      // Check again that this member's writes may be discarded. A write that was in flight when the
-      // member was fenced may have been logged since the decision.
-      const { logged } = member.fleet.writes.all();
-      const permit = permitToDiscard(logged, successor.lineage, "allow");
+      const data = member.fleet.writes.all()[kept];
+      const permit = permitFor(data);
       if (permit === undefined) return;
-      await writeRejoin(disk, dataDirectory, note, permit, logged);
-      logger.warn("moving the data aside to join the side that an operator chose", {
-        "member-id": seat.id,
-      });
+      await writeRejoin(disk, dataDirectory, note, permit, data);
+      logger.warn(why, { "old-member-id": formatId(member.id), "member-id": formatId(note.id) });
     });
   }
 }

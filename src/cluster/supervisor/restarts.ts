@@ -117,8 +117,5 @@ async function endOf(
   const ending = await Promise.race([ended, host.leaving]);
   if (ending === "replaced") return () => Promise.resolve();
   if (ending !== "removed") return ending;
-  // Check whether this removal is part of a rejoin. After a fork, the cluster that the operator
-  // kept first removes a member, and then adds its host again.
-  await host.refresh();
-  return host.isReplaced ? host.leaving : new MemberRemoved();
+  return (await host.rejoinsAfterRemoval()) ? host.leaving : new MemberRemoved();
 }

@@ -15,14 +15,7 @@ import {
   systemTimers,
 } from "#host";
 import { type Logger, waitAtMost } from "#io";
-import {
-  openMember,
-  type StartOutcome,
-  type RaftMember,
-  type Repeat,
-  takeNewRegistration,
-  untilStarted,
-} from "#member";
+import { openMember, type StartOutcome, type RaftMember, type Repeat, untilStarted } from "#member";
 import type { StartMode } from "#recovery";
 import { factsRoutes, type PeerDirectory, type PlainHost } from "#supervisor";
 import { ThreadMonitor } from "#thread";
@@ -183,7 +176,7 @@ async function attempt(
     memberId: formatId(member.id),
     clusterId: formatId(member.clusterId),
     serving: untilServing(member, serveGrpc).then(() => announce(ports.clientUrls, logger)),
-    ended: recovery === undefined ? ended : unlessAddedAgain(ended, recovery, options, parts),
+    ended,
     close: () => parts.close(),
   };
   return { kind: "started", member: started };
@@ -233,32 +226,6 @@ function closeInTime(member: RaftMember, parts: Parts): () => number {
 async function stopServing(member: RaftMember, ports: ClientPorts, waitMs: number): Promise<void> {
   await waitAtMost(systemTimers, waitMs, member.tryTransferLeadership());
   await ports.stopAccepting();
-}
-
-/**
- * If the member learns at startup that it was removed, but the cluster has added it again under a
- * new ID, resolves with "replaced" instead of "removed".
- */
-async function unlessAddedAgain(
-  ended: Promise<Ending>,
-  recovery: PlainHost,
-  options: Parameters<typeof takeNewRegistration>[1],
-  parts: Parts,
-): Promise<Ending> {
-  const { member } = recovery;
-  let isStarting = true;
-  void member.published.then((isPublished) => (isStarting &&= !isPublished));
-  parts.atClose("serving", () => void (isStarting = false));
-  const ending = await ended;
-  // If an operator replaced this cluster, leave the rejoin to the recovery monitor, which also
-  // restores the member's vote.
-  if (ending !== "removed" || !isStarting || recovery.isReplaced) return ending;
-  const outcome = takeNewRegistration(member, options).then(
-    (isTaken): Ending => (isTaken ? "replaced" : ending),
-    (error: Error) => explainFileError(error, options.dataDirectory),
-  );
-  parts.atClose("member", async () => void (await outcome));
-  return await outcome;
 }
 
 /**
