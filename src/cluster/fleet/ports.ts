@@ -68,6 +68,7 @@ export type ManagedMember = Pick<
   | "serving"
   | "members"
   | "isRemovedMember"
+  | "wasForcedOut"
   | "alarms"
   | "priorities"
   | "negotiation"

@@ -21,6 +21,7 @@ type Running = Pick<
   | "raftTerm"
   | "replica"
   | "serving"
+  | "wasForcedOut"
 >;
 
 interface Following extends Pick<Running, "isLearner" | "leader"> {
@@ -80,6 +81,7 @@ export function memberFacts(running: Running, known: Known): MemberFacts {
     unfit: unfitness,
     members: running.members().map((row) => ({ ...row, id: formatId(row.id) })),
     removed: ids.filter((id) => running.isRemovedMember(parseId(id))),
+    forcedOut: ids.filter((id) => running.wasForcedOut(parseId(id))),
     record,
   };
 }

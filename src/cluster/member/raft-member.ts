@@ -191,6 +191,10 @@ class RunningMember implements CoreMember {
     return this.core.state.current.machine.isRemovedMember(id);
   }
 
+  wasForcedOut(id: bigint): boolean {
+    return this.core.state.current.machine.wasForcedOut(id);
+  }
+
   members(): readonly ClusterMember[] {
     return this.core.state.current.machine.members();
   }

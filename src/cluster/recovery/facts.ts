@@ -68,6 +68,8 @@ export const MEMBER_FIELDS = {
   members: array(MEMBER_ROW),
   /** The member ids that other hosts still report, but that the cluster has removed. */
   removed: array(hexId),
+  /** Those of `removed` that `--force-new-cluster` has removed. */
+  forcedOut: array(hexId).optional(),
   /**
    * Whether the member refuses clients because the cluster has split and the other side serves
    * them.

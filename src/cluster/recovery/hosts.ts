@@ -161,9 +161,18 @@ export function voterRows(member: MemberFacts | undefined): MemberRow[] {
 
 /**
  * Rewrites the reports so that the members of replaced clusters appear to be stopped. Such a member
- * keeps running if it has no agent, but it refuses clients.
+ * keeps running if it has no agent, but it refuses clients. The whole log of a member that
+ * `--force-new-cluster` has removed counts as committed, since any of it may be acknowledged.
  */
 export function withReplacedStopped([self, ...others]: Hosts): Hosts {
+  const withWholeLog = (host: HostFacts): HostFacts => {
+    const id = host.member?.id ?? host.stored?.memberId ?? "";
+    const isForcedOut = [self, ...others].some(
+      ({ cluster, member }) =>
+        member?.forcedOut?.includes(id) && isSameCluster(cluster, host.cluster),
+    );
+    return isForcedOut && host.logged ? { ...host, lineage: host.logged } : host;
+  };
   const counted = (host: HostFacts): HostFacts =>
     host.replacedBy === undefined || host.member === undefined
       ? host
@@ -176,5 +185,5 @@ export function withReplacedStopped([self, ...others]: Hosts): Hosts {
             memberUrls: memberUrlsOf(host),
           },
         };
-  return [counted(self), ...others.map(counted)];
+  return [counted(withWholeLog(self)), ...others.map(withWholeLog).map(counted)];
 }

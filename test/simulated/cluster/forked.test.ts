@@ -212,19 +212,23 @@ for (const seed of [1, 2, 6, 7, 10, 11]) {
   });
 }
 
-test("forced cluster: a member returns, unaware that its last write was acknowledged → it stays, and the fork is reported", async () => {
-  const { cluster, forced, others } = await forcedBesideStoppedMajority(7);
-  const [returning, leader] = others;
-  cluster.forget(leader);
-  // The cluster remembers that the removal was forced.
-  await cluster.settled(forced.stop());
-  for (const node of [forced, returning]) await cluster.settled(node.start());
-  await cluster.until(() => stateOf(forced) === "history-fork", "the report");
-  assert.equal(cluster.read(returning, "new"), undefined, "the write is only in its log");
-  await cluster.run(10_000);
-  assert.equal(returning.wasRemoved, false);
-  cluster.abandon();
-});
+for (const kept of ["forced", "returning"] as const) {
+  test(`forced cluster: a member returns, unaware that its last write was acknowledged → it stays, and the ${kept} member can be chosen`, async () => {
+    const { cluster, forced, others } = await forcedBesideStoppedMajority(7);
+    const [returning, leader] = others;
+    cluster.forget(leader);
+    // The cluster remembers that the removal was forced.
+    await cluster.settled(forced.stop());
+    for (const node of [forced, returning]) await cluster.settled(node.start());
+    await cluster.until(() => stateOf(forced) === "history-fork", "the report");
+    assert.equal(cluster.read(returning, "new"), undefined, "the write is only in its log");
+    await cluster.run(10_000);
+    assert.equal(returning.wasRemoved, false);
+    await keepDataOf(cluster, [{ forced, returning }[kept]]);
+    assert.equal(await cluster.get("new"), kept === "forced" ? undefined : "1");
+    cluster.abandon();
+  });
+}
 
 test("removal by a quorum: the member has a write that was never committed → it exits, and no fork is reported", async () => {
   const cluster = await SimulatedCluster.start({ seed: 11, size: 3 });
