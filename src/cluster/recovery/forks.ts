@@ -62,13 +62,9 @@ export function withoutForks<Host extends HostFacts>(
 }
 
 /** The host's cluster, along with its successor, its predecessors and the one that it waits for. */
-function clustersOf({
-  cluster,
-  member,
-  replacedBy,
-  waitsFor,
-}: HostFacts): (ClusterRef | undefined)[] {
-  return [cluster, replacedBy, waitsFor?.cluster, ...(member?.record?.predecessors ?? [])];
+function clustersOf({ cluster, member, replacedBy, waitsFor }: HostFacts): ClusterRef[] {
+  const all = [cluster, replacedBy, waitsFor?.cluster, ...(member?.record?.predecessors ?? [])];
+  return all.filter((one) => one !== undefined);
 }
 
 /**
@@ -78,8 +74,9 @@ function clustersOf({
  */
 export function areRelated(a: HostFacts, b: HostFacts): boolean {
   if ([a, b].some((host) => stateOf(host).name === "empty")) return false;
-  if (clustersOf(a).some((one) => clustersOf(b).some((other) => isSameCluster(one, other))))
-    return true;
+  const shareCluster = (isSame: (x: ClusterRef, y: ClusterRef) => boolean): boolean =>
+    clustersOf(a).some((one) => clustersOf(b).some((other) => isSame(one, other)));
+  if (shareCluster(isSameCluster)) return true;
   const [first, second] = [a, b].map(({ member }) => member?.record?.copiedFrom);
   if (first?.id !== second?.id) return false;
   // Check for shared addresses, because a cluster that was restored on other hosts is a copy.
@@ -88,7 +85,7 @@ export function areRelated(a: HostFacts, b: HostFacts): boolean {
   // in common with the old cluster. Only their addresses can show that the two are related.
   if ((a.member?.isJustRestored && isListed(a, b)) || (b.member?.isJustRestored && isListed(b, a)))
     return true;
-  if (!knowsPartOf(a.lineage, b.lineage)) return isInPlace && a.cluster?.id === b.cluster?.id;
+  if (!knowsPartOf(a.lineage, b.lineage)) return isInPlace && shareCluster((x, y) => x.id === y.id);
   // Skip the address check for a replaced host: it reports no member list, and its successor may
   // have been restored since.
   return isInPlace || a.replacedBy !== undefined || b.replacedBy !== undefined;

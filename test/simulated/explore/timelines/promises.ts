@@ -79,7 +79,9 @@ export function checkReplaced(sight: Sight): string | undefined {
   // `replaced` also counts a cluster of which only backups were discarded, with no stop promised.
   const successorsOf = ({ data: { log } }: Holder): Holder[] =>
     current.filter(({ data }) =>
-      data.log.record.predecessors.some(({ id }) => id === log.cluster.id),
+      data.log.record.predecessors.some(
+        ({ incarnation }) => incarnation === log.cluster.incarnation,
+      ),
     );
   const isIdle = ({ data: { log } }: Holder): boolean =>
     sight.hosts

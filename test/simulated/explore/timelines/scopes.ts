@@ -137,7 +137,7 @@ const SCOPES: readonly Scope[] = [
     name: "no-agents",
     voters: "abc",
     withoutAgent: "abc",
-    mishaps: ["rollback", "empty-start", "force-new-cluster"],
+    mishaps: ["rollback", "empty-start", "disaster", "force-new-cluster"],
     small: upTo(2, 1, 0),
     large: upTo(2, 2, 1),
   },
