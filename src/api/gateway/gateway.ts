@@ -33,6 +33,8 @@ export interface JsonGatewayOptions {
   readonly methods: ServedMethods;
   /** Call statistics by gRPC path. As in etcd, the grpc_server_* metrics include gateway calls. */
   readonly stats: ReadonlyMap<string, MethodStats>;
+  /** Called when a call has ended, so that the latency metrics include it too. */
+  readonly onCallEnded?: (method: MethodStats, code: Code, tookMs: number) => void;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly scheduler: Scheduler;
@@ -109,9 +111,10 @@ export class JsonGateway {
     output: ResponseOutput,
     timeoutMs: number,
   ): JsonCall {
-    const { clock, timers } = this.#options;
+    const { clock, timers, onCallEnded } = this.#options;
+    const startMs = clock.monotonicMs();
     // A timeout of 0 means none.
-    const deadlineMs = timeoutMs > 0 ? clock.monotonicMs() + timeoutMs : Number.POSITIVE_INFINITY;
+    const deadlineMs = timeoutMs > 0 ? startMs + timeoutMs : Number.POSITIVE_INFINITY;
     // As in etcd, a client certificate does not authenticate a gateway call: a browser would send
     // the certificate on behalf of any web page.
     const { certificateCommonName: _, ...peer } = request.peer;
@@ -126,6 +129,8 @@ export class JsonGateway {
       const timer = timers.after(timeoutMs, expire);
       call.atEnd(() => timer.cancel());
     }
+    const { stats } = target;
+    if (stats) json.onEnded = (code) => onCallEnded?.(stats, code, clock.monotonicMs() - startMs);
     call.start();
     return json;
   }

@@ -40,6 +40,8 @@ export class JsonCall implements LocalReceiver {
   readonly call: LocalCall;
   /** Called whenever all requests received so far have been passed to the gRPC handler. */
   onInputTaken = (): void => {};
+  /** Called with the status when the handler has ended the call. */
+  onEnded: ((code: Code) => void) | undefined;
   readonly #target: Target;
   readonly #output: ResponseOutput;
   readonly #scheduler: Scheduler;
@@ -145,6 +147,7 @@ export class JsonCall implements LocalReceiver {
   }
 
   onStatus(code: Code, message: string): void {
+    this.onEnded?.(code);
     this.#inOrder(() => this.#output.finish(code, message));
   }
 

@@ -7,4 +7,4 @@ export { parseTimeout } from "./status.ts";
 export type * from "./types.ts";
 export { ClientGroup, type ClientOptions, type GrpcClient } from "./client.ts";
 export type { ClientCall, UnaryDone } from "./client-call.ts";
-export type { CallEnded, GrpcServerOptions } from "./server-options.ts";
+export type { GrpcServerOptions } from "./server-options.ts";

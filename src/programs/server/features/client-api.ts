@@ -43,7 +43,7 @@ export function serveClientApi(
   const { clientListener, metricsListener } = ports;
   const { audit, health, load, profiles } = services;
   const { minorVersion, flags } = config;
-  const { grpc, methods, rpc } = parts.add(startGrpc(running, services, extension, drainMs));
+  const { grpc, methods, rpc, calls } = parts.add(startGrpc(running, services, extension, drainMs));
   const monitoring = openMonitoring({
     member,
     timers: systemTimers,
@@ -65,6 +65,7 @@ export function serveClientApi(
   const routes = { v2, audit, isAuthEnabled, methods, stats: grpc.stats.methods, scheduler };
   const handle = clientHttpHandler(config, {
     ...routes,
+    onCallEnded: calls.observe,
     monitoring: withFleet(monitoring.handler),
   });
   const hold = parts.add(holdClients(() => extension?.reasonToHold(member), logger));
@@ -80,7 +81,12 @@ function startGrpc(
   { audit, load, tracing, v2 }: Services,
   extension: ApiExtension | undefined,
   drainMs: () => number,
-): Feature<{ readonly grpc: GrpcServer; readonly methods: ServedMethods; readonly rpc: Rpc }> {
+): Feature<{
+  readonly grpc: GrpcServer;
+  readonly methods: ServedMethods;
+  readonly rpc: Rpc;
+  readonly calls: CallObserver;
+}> {
   const { flags } = config;
   const options = {
     certificates: forwardedCertificates(ports, systemClock),
@@ -113,7 +119,7 @@ function startGrpc(
     limits: options.grpcLimits,
     keepalive: config.keepalive,
     gunzip,
-    onCallEnded: calls.onCallEnded,
+    onCallEnded: (_, method, code, tookMs) => calls.observe(method, code, tookMs),
   });
   member.onBatchApplied(() => grpc.flush());
   const endCalls = async (): Promise<void> => {
@@ -124,7 +130,7 @@ function startGrpc(
     grpc.close();
   };
   return {
-    service: { grpc, methods, rpc },
+    service: { grpc, methods, rpc, calls },
     close: { stage: "calls", run: endCalls },
     findings: undefined,
     metrics: [

@@ -13,6 +13,7 @@ import type { ServerConfig } from "../config/config.ts";
 export interface HttpRoutes {
   readonly methods: ServedMethods;
   readonly stats: ReadonlyMap<string, MethodStats>;
+  readonly onCallEnded: (method: MethodStats, code: number, tookMs: number) => void;
   readonly scheduler: Scheduler;
   readonly isAuthEnabled: () => boolean;
   readonly v2: Pick<V2Api, "handle"> | undefined;
@@ -27,6 +28,7 @@ export function clientHttpHandler(config: ServerConfig, routes: HttpRoutes): Htt
     ? new JsonGateway({
         methods: routes.methods,
         stats: routes.stats,
+        onCallEnded: routes.onCallEnded,
         clock: systemClock,
         timers: systemTimers,
         scheduler: routes.scheduler,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Code } from "#errors";
-import { MethodStats, type ServerCall } from "#grpc";
+import { MethodStats } from "#grpc";
 import { CallObserver } from "./call-observer.ts";
 
 function observe(metrics: string): string[] {
@@ -14,8 +14,7 @@ function observe(metrics: string): string[] {
     [put, Code.UNAVAILABLE, 1],
     [snapshot, Code.OK, 5000],
   ] as const) {
-    const call = { path: method.method, peer: { address: "a:1" } } as ServerCall;
-    observer.onCallEnded(call, method, code, ms);
+    observer.observe(method, code, ms);
   }
   return observer
     .metrics()

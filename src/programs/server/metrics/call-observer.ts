@@ -1,6 +1,6 @@
-/** Times gRPC calls for etcd's duration metrics. */
+/** Times gRPC and gateway calls for etcd's duration metrics. */
 import { exponentialBounds, Histogram } from "#base";
-import type { CallEnded, MethodStats } from "#grpc";
+import type { MethodStats } from "#grpc";
 import type { MetricSource } from "#prometheus";
 import type { Flags } from "../config/flag-table.ts";
 
@@ -72,7 +72,7 @@ export class CallObserver {
     this.#isExtensive = flags.metrics === "extensive";
   }
 
-  readonly onCallEnded: CallEnded = (_call, method, code, tookMs) => {
+  readonly observe = (method: MethodStats, code: number, tookMs: number): void => {
     const seconds = tookMs / 1000;
     const { handling, request, own } = this.#byMethod.get(method) ?? this.#add(method);
     handling?.observe(seconds);
