@@ -19,12 +19,12 @@ export function readableText(bytes: Uint8Array): string | undefined {
 }
 
 /**
- * Formats the first DUMP_BYTES_MAX bytes as a hex dump. Each line has an offset and sixteen bytes,
- * in hex and in ASCII.
+ * Formats the first `bytesMax` bytes as a hex dump. Each line has an offset and sixteen bytes, in
+ * hex and in ASCII.
  */
-export function hexDump(bytes: Uint8Array): string {
+export function hexDump(bytes: Uint8Array, bytesMax = DUMP_BYTES_MAX): string {
   const lines: string[] = [];
-  const hi = Math.min(bytes.length, DUMP_BYTES_MAX);
+  const hi = Math.min(bytes.length, bytesMax);
   for (let at = 0; at < hi; at += LINE_BYTES) {
     const part = Buffer.from(bytes.subarray(at, Math.min(at + LINE_BYTES, hi)));
     const hex = part

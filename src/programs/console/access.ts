@@ -2,7 +2,7 @@
 import { AUTH, type Permission } from "#auth-methods";
 import { type Client, isRefusal } from "#client";
 import { endOf } from "#key-view";
-import type { AccessView, PermissionView } from "./api.ts";
+import type { AccessView, IdentityView, PermissionView } from "./api.ts";
 import { isDenied, type RequestFields, RequestRefused } from "./request.ts";
 
 const PAGE_NAMES = 100;
@@ -33,6 +33,24 @@ export async function readAccess(client: Client, fields: RequestFields): Promise
       permissions: (await client.unary(AUTH.roleGet, { name })).permissions.map(permissionOf),
     })),
   };
+}
+
+/** What the console's user may do. Any user may read its own roles, if its name is known. */
+export async function readIdentity(
+  client: Client,
+  name: string | undefined,
+): Promise<IdentityView> {
+  try {
+    await client.unary(AUTH.userList, undefined);
+    return { isRoot: true, readable: [] };
+  } catch (error) {
+    if (!isDenied(error)) throw error;
+  }
+  const roles = name === undefined ? [] : (await client.unary(AUTH.userGet, { name })).names;
+  const read = roles.map((role) => client.unary(AUTH.roleGet, { name: role }).catch(ifDeleted));
+  const all = (await Promise.all(read)).flatMap((role) => role?.permissions ?? []);
+  const readable = all.map(permissionOf).filter(({ access }) => access !== "write");
+  return { isRoot: false, readable };
 }
 
 /** Leaves out a user or role that was deleted after it was listed. */

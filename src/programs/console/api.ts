@@ -10,9 +10,29 @@ export type AuthMode = "none" | "token" | "cluster";
 export type ValueFormat = "text" | "json" | "yaml" | "protobuf" | "hex";
 
 export interface Failure {
-  readonly kind: "login" | "denied" | "compacted" | "conflict" | "invalid" | "unavailable";
+  /** "unknown": a write may or may not have been applied. After all others, it was not. */
+  readonly kind:
+    | "login"
+    | "denied"
+    | "compacted"
+    | "conflict"
+    | "invalid"
+    | "refused"
+    | "unavailable"
+    | "unknown";
   readonly message: string;
 }
+
+/** Any response may say what it leaves out. The browser shows that above the data. */
+export interface MaybeCutShort {
+  readonly omitted?: string | undefined;
+}
+
+/**
+ * After a write with an unknown outcome, "check" finds out whether it was applied, and "again" also
+ * applies it if it was not. The default is "first".
+ */
+export type Attempt = "first" | "again" | "check";
 
 export interface MemberView {
   readonly id: string;
@@ -167,32 +187,71 @@ export interface KeyView {
   readonly latestModRevision: number;
 }
 
+/** The totals of a directory, or of a single key. */
 export interface PrefixUsage {
   readonly prefix: Key;
+  readonly isKey: boolean;
   keys: number;
   bytes: number;
   writes: number;
 }
 
-export interface LeasesView {
+/** What one revision did under a prefix. */
+export interface ChangeView {
+  readonly revision: number;
+  /** It was written between these times, as far as the console has seen. */
+  readonly time: { readonly afterMs: number | undefined; readonly beforeMs: number } | undefined;
+  readonly puts: number;
+  readonly deletes: number;
+  /** The lowest and the highest of its keys. */
+  readonly firstKey: Key;
+  readonly lastKey: Key;
+  /** The first few keys. `excerpt` is undefined if the value looks like a secret. */
+  readonly keys: readonly {
+    readonly key: Key;
+    readonly action: "created" | "changed" | "deleted";
+    readonly excerpt: string | undefined;
+  }[];
+}
+
+/** The `width` revisions up to `last`. With 0, the server chooses. */
+export interface RevisionWindow {
+  readonly last: number;
+  readonly width: number;
+}
+
+/** The keys `<name>/<lease>`, in the order of their creation. */
+export interface QueueView {
+  readonly name: Key;
+  /** A lock's keys have no values. Those of an election look like service registrations. */
+  readonly kind: "lock" | "election";
+  /** The oldest key under the name. */
+  readonly first: Key;
+  /** Whether `first` is no contender, so that all contenders wait. */
+  readonly isBlocked: boolean;
+  /** The start of a contender's value: the first one's, unless blocked. Undefined for a secret. */
+  readonly excerpt: string | undefined;
+  readonly contenders: number;
+}
+
+export interface LeasesView extends MaybeCutShort {
   readonly total: number;
   readonly pageSize: number;
   readonly leases: readonly {
     readonly id: string;
     readonly ttlSeconds: number;
     readonly grantedSeconds: number;
-    /** The number of keys attached to the lease. Undefined if this user may not read them. */
-    readonly keyCount: number | undefined;
+    readonly keyCount: number;
     readonly keys: readonly Key[];
   }[];
-  readonly locks: readonly {
-    readonly name: Key;
-    readonly holder: Key;
-    /** The start of the holder's value. Undefined if it is empty, binary or looks like a secret. */
-    readonly value: string | undefined;
-    readonly lease: string;
-    readonly waiters: number;
-  }[];
+  readonly queues: readonly QueueView[];
+}
+
+export interface IdentityView {
+  /** Whether the user may do everything, as all may while authentication is off. */
+  readonly isRoot: boolean;
+  /** What any other user may read. Empty if the console does not know the user's name. */
+  readonly readable: readonly PermissionView[];
 }
 
 export interface PermissionView {
@@ -274,10 +333,13 @@ export interface UndoView {
   readonly history: string;
 }
 
-interface UndoRequest {
+export interface UndoRequest {
   prefix: Key;
   toRevision: number;
   isOnlyDeleted: boolean;
+  /** If set, only the revision after `toRevision` is undone, whose keys lie between these. */
+  firstKey?: Key;
+  lastKey?: Key;
 }
 
 type Empty = Record<string, never>;
@@ -286,9 +348,15 @@ type Empty = Record<string, never>;
 export interface Calls {
   login: [{ name: string; secret: string }, { session: string }];
   logout: [Empty, Empty];
-  session: [Empty, { auth: AuthMode; allowsWrites: boolean; hasFleet: boolean }];
+  session: [
+    Empty,
+    { auth: AuthMode; user: string | undefined; allowsWrites: boolean; hasFleet: boolean },
+  ];
+  identity: [Empty, IdentityView];
+  /** Finds out within three seconds whether the cluster serves. `problem` says why it does not. */
+  contact: [Empty, { problem: string | undefined }];
   cluster: [Empty, ClusterView];
-  events: [Empty, { sinceMs: number; events: readonly TimelineEvent[] }];
+  events: [Empty, { sinceMs: number; events: readonly TimelineEvent[] } & MaybeCutShort];
   fleet: [Empty, { fleet: FleetView | undefined }];
   list: [
     { prefix: Key; from: Key; limit: number; revision: number },
@@ -297,15 +365,32 @@ export interface Calls {
   /** One bounded step of a search within key names. It goes on with `next` as `from`. */
   search: [
     { prefix: Key; contains: Key; from: Key; revision: number },
-    { keys: readonly Key[]; searched: number; next: Key | undefined },
+    { keys: readonly Key[]; searched: number; next: Key | undefined; revision: number },
   ];
   count: [{ prefixes: readonly Key[]; revision: number }, { counts: number[]; revision: number }];
   /** Long poll: waits until a key under the prefix changes after revision `after`, or a timeout. */
-  changes: [{ prefix: Key; after: number }, { revision: number; hasChanged: boolean }];
+  wait: [{ prefix: Key; after: number }, { revision: number; hasChanged: boolean }];
+  /** One bounded step back through the changes. `compacted` is set if that ended the history. */
+  changes: [
+    { prefix: Key } & RevisionWindow,
+    {
+      changes: readonly ChangeView[];
+      revision: number;
+      next: RevisionWindow | undefined;
+      compacted: number | undefined;
+    } & MaybeCutShort,
+  ];
   key: [{ key: Key; revision: number; format: string; reveal: boolean }, KeyView];
+  /** One bounded step of a scan. `groups` has the largest, the first and the last, in order. */
   usage: [
-    { prefix: Key; from: Key; revision: number },
-    { groups: PrefixUsage[]; next: Key | undefined; revision: number; remaining: number },
+    { prefix: Key; from: Key; revision: number; sort: "bytes" | "writes"; limit: number },
+    {
+      groups: PrefixUsage[];
+      total: Pick<PrefixUsage, "keys" | "bytes" | "writes">;
+      next: Key | undefined;
+      revision: number;
+      remaining: number;
+    },
   ];
   load: [{ by: string; seconds: number; sort: string }, LoadView];
   leases: [{ page: number }, LeasesView];
@@ -326,5 +411,6 @@ export interface Calls {
 }
 
 export type CallName = keyof Calls;
+export type WriteName = "put" | "revert" | "delete" | "undo" | "moveLeader";
 export type RequestOf<Name extends CallName> = Calls[Name][0];
 export type ResponseOf<Name extends CallName> = Calls[Name][1];

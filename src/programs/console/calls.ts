@@ -1,12 +1,14 @@
 /** The table of API calls. */
 import { withConnection } from "#cli";
-import { readAccess } from "./access.ts";
+import { readAccess, readIdentity } from "./access.ts";
 import type { CallName, ResponseOf } from "./api.ts";
+import { readChanges } from "./changes.ts";
 import { countKeys, listKeys, measureUsage, readKey, searchKeys, waitForChange } from "./keys.ts";
+import { readLeases } from "./leases.ts";
 import { readLoad } from "./load.ts";
 import { type RequestFields, RequestRefused } from "./request.ts";
 import type { Auth, Connection, Sessions } from "./sessions.ts";
-import { readGuards, readLeases, readSubnets } from "./tables.ts";
+import { readGuards, readSubnets } from "./tables.ts";
 import { makeUndo, previewUndo } from "./undo.ts";
 import { deleteKeys, moveLeader, putKey, revertKey } from "./writes.ts";
 
@@ -49,25 +51,30 @@ const HANDLERS: Handlers = {
     sessions.logout(session);
     return Promise.resolve({});
   },
-  session: async ({ auth, allowsWrites, monitor }) => {
+  session: async ({ auth, allowsWrites, monitor, userName }) => {
     // The refresh is not awaited: a member that does not respond must not delay the page.
     void monitor.refresh(10_000);
-    return { auth: auth.mode, allowsWrites, hasFleet: monitor.fleet !== undefined };
+    return { auth: auth.mode, user: userName, allowsWrites, hasFleet: monitor.fleet !== undefined };
   },
+  identity: ({ client, userName }) => readIdentity(client, userName),
+  contact: async ({ monitor }) => ({ problem: await monitor.checkContact() }),
   cluster: advising(({ monitor }) => monitor.cluster()),
   events: async ({ monitor }) => {
     await monitor.refresh();
-    return { sinceMs: monitor.sinceMs, events: monitor.timeline.events };
+    const { sinceMs, timeline, failure } = monitor;
+    const omitted = failure && `The console cannot observe the cluster now. ${failure.message}`;
+    return { sinceMs, events: timeline.events, omitted };
   },
   fleet: advising(({ monitor }) => monitor.cluster().then(() => ({ fleet: monitor.fleet }))),
   list: ({ client, fields }) => listKeys(client, fields),
   search: ({ client, fields }) => searchKeys(client, fields),
   count: ({ client, fields }) => countKeys(client, fields),
-  changes: ({ client, fields, signal }) => waitForChange(client, fields, signal),
+  wait: ({ client, fields, signal }) => waitForChange(client, fields, signal),
+  changes: ({ client, monitor, fields, signal }) => readChanges(client, monitor, fields, signal),
   key: ({ client, fields }) => readKey(client, fields),
   usage: ({ client, fields }) => measureUsage(client, fields),
   load: ({ monitor, fields }) => readLoad((query) => monitor.load(query), fields),
-  leases: ({ client, fields }) => readLeases(client, fields),
+  leases: ({ client, userName, fields }) => readLeases(client, userName, fields),
   access: ({ client, fields }) => readAccess(client, fields),
   guards: ({ client, fields }) => readGuards(client, fields),
   subnets: ({ client, fields }) => readSubnets(client, fields),

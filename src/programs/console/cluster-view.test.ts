@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { assessPoll, type MemberPoll, MetricsPage } from "#verdict";
+import { LinkBlame } from "./link-blame.ts";
 import { clusterStateOf, type ClusterObservation, sampleOf } from "./cluster-view.ts";
 
 /** A fake cluster observation with one member for each /metrics text in `pages`. */
@@ -82,6 +83,29 @@ test("cluster view: no quorum although a majority responds → says that too few
   const assessment = { ...seen.assessment, answeringVoters: 3 };
   const { summary } = clusterStateOf({ ...seen, assessment }, undefined);
   assert.match(summary, /no quorum: 3 of 3 voting members respond, but too few of them can vote/);
+});
+
+test("cluster view: a full store → says that puts are refused, and not that it is unavailable", () => {
+  const seen = observation(0, "");
+  seen.poll.clusterReport.alarms.push({ memberId: "0", alarm: "NOSPACE" });
+  const assessment = { ...seen.assessment, leader: "m0", failureTolerance: 2 };
+  const { summary } = clusterStateOf({ ...seen, assessment }, undefined);
+  assert.match(summary, /^The store is full: puts are refused.* tolerate 2 member failures/);
+});
+
+test("cluster view: the network is blamed only once the evidence has lasted", () => {
+  const { assessment: whole } = observation(0, "");
+  const findings = [{ state: "partition", action: "check the firewall" }];
+  const cut = { ...whole, findings, brokenLinks: [["m0", "m1"]] };
+  const blame = new LinkBlame();
+  const blames = [cut, whole, cut, cut, cut].map((assessment, at) => {
+    const tempered = blame.temper(assessment, at * 2_000);
+    return JSON.stringify([tempered.findings, tempered.brokenLinks]).match(/firewall|\["m0","m1"/g);
+  });
+  assert.deepEqual(
+    blames.map((found) => found?.length ?? 0),
+    [0, 0, 0, 0, 2],
+  );
 });
 
 test("cluster view: the restorable range is that of the uploading member with the newest backups", () => {

@@ -32,22 +32,24 @@ export function clusterStateOf(
     ({ clusterReport, details }) => (clusterReport ?? details) !== undefined,
   );
   const statuses = poll.clusterReport.members.map(({ report }) => report?.member?.status);
+  const alarms = [...new Set(poll.clusterReport.alarms.map(({ alarm }) => alarm))];
   const isGood = isHealthy && findings.length === 0;
   return {
     atMs,
     tone: isDown || hasError ? "error" : isGood ? "good" : "warning",
-    summary: summaryOf(assessment),
+    summary: summaryOf(assessment, alarms),
     findings,
     incidents: incidentsOf(findings),
     zones: zonesOf(assessment, fleet),
     members: rows.map((row, at) => {
-      const { id, name, role, version, lagEntries, dbBytes, alarms, zone, leaderPriority } = row;
+      const { id, name, role, version, lagEntries, dbBytes, zone, leaderPriority } = row;
       const { metrics, member } = poll.members[at] as MemberPoll;
       const status = statuses[at];
       const expiries = metrics?.values("holdfast_tls_certificate_expiry_seconds") ?? [];
       const known = expiries.filter((seconds) => seconds > 0);
       return {
-        ...{ id, name, version, lagEntries, dbBytes, alarms, leaderPriority },
+        ...{ id, name, version, lagEntries, dbBytes, leaderPriority },
+        alarms: row.alarms,
         clientUrls: member.clientUrls,
         peerUrls: member.peerUrls,
         release: row.release,
@@ -62,7 +64,7 @@ export function clusterStateOf(
         certificateExpiresMs: known.length === 0 ? undefined : Math.min(...known) * 1000,
       };
     }),
-    alarms: [...new Set(poll.clusterReport.alarms.map(({ alarm }) => alarm))],
+    alarms,
     revision: largest(statuses.map((status) => status?.revision)),
     keys: metric("etcd_debugging_mvcc_keys_total"),
     backupAtMs: milliseconds(backupSeconds) ?? (isHoldfast ? 0 : undefined),
@@ -87,15 +89,9 @@ function restorableOf(members: readonly MemberPoll[]): RestorableView | undefine
   return views.filter(({ oldestMs }) => oldestMs > 0).sort((a, b) => b.newestMs - a.newestMs)[0];
 }
 
-function summaryOf({
-  verdict,
-  failureTolerance,
-  voters,
-  answeringVoters,
-  leader,
-  findings,
-  isForked,
-}: Assessment): string {
+function summaryOf(assessment: Assessment, alarms: readonly string[]): string {
+  const { verdict, failureTolerance, voters, answeringVoters, leader, findings, isForked } =
+    assessment;
   const responding = `${answeringVoters} of ${voters} voting members respond`;
   if (isForked) return "The cluster has split into two timelines.";
   if (verdict === "unknown") return "Some members cannot be queried, so their health is unknown.";
@@ -113,6 +109,13 @@ function summaryOf({
   const failures = plural(failureTolerance, "member failure");
   const tolerance =
     failureTolerance === 0 ? "cannot tolerate a member failure" : `can tolerate ${failures}`;
+  // An alarm fails the health check of every member, although the cluster serves.
+  if (alarms.includes("NOSPACE")) {
+    const full = "The store is full: puts are refused, but reads and deletes work.";
+    return `${full} The cluster ${tolerance}.`;
+  }
+  if (verdict === "unavailable")
+    return "The cluster has a leader, but no member passes its health check.";
   const link = failureTolerance === 0 && verdict === "healthy" ? "but" : "and";
   return `The cluster is ${verdict} ${link} ${tolerance}.`;
 }

@@ -107,6 +107,7 @@ async function optionsOf(flags: Flags, io: CliIo): Promise<ConsoleOptions> {
     auth,
     tls: cert === "" ? undefined : { cert: readPem(cert), key: readPem(key) },
     clusterTls: tls,
+    userName: flags.text("user").split(":")[0] || undefined,
     connect: (user) =>
       openClient(flags, io, {
         tls,

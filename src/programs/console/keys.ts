@@ -1,15 +1,18 @@
 /** Reads the key tree, a key's history, and the space that prefixes take. */
-import { type Client, type GetOptions, isRefusal, type KeyValue } from "#client";
+import type { Client, GetOptions, KeyValue, Watch, WatchOptions } from "#client";
+import { isRefusal } from "#client";
 import { endOf, type KeyReader, Level } from "#key-view";
 import type { KeyView, PrefixUsage, ResponseOf } from "./api.ts";
 import { type RequestFields, RequestRefused } from "./request.ts";
-import { editableText, formatsOf, isSecret, render } from "./values.ts";
+import { isSecret } from "./secrets.ts";
+import { editableText, formatsOf, render } from "./values.ts";
 
 const SEPARATOR = Buffer.from("/");
 const ZERO = Buffer.of(0);
 const ENTRIES_MAX = 500;
 const VERSIONS_MAX = 20;
-const CHANGE_WAIT_MS = 20_000;
+/** The wait is short, because a watch on a frozen member looks like one without changes. */
+const CHANGE_WAIT_MS = 2_000;
 /** One step of a search ends at the first of these limits. */
 const SEARCH_STEP = { matches: 100, keys: 50_000, ms: 1_000 };
 const SEARCH_PAGE_KEYS = 2_000;
@@ -17,9 +20,21 @@ const USAGE_STEP_MS = 500;
 const USAGE_PAGE = { keysMin: 16, keysMax: 2_000, bytes: 4 * 1024 * 1024 };
 
 /** Reads the keys in [from, to). An empty `to` means that there is no upper bound. */
-function range(client: Client, from: Buffer, to: Buffer, options: GetOptions) {
+export function range(client: Client, from: Buffer, to: Buffer, options: GetOptions) {
   const span = to.length === 0 ? { fromKey: true } : { rangeEnd: to };
   return client.kv.get(from.length === 0 ? ZERO : from, { ...span, ...options });
+}
+
+/** Reads the prefix itself, so that the user needs no permission outside it. */
+export async function currentRevision(client: Client, prefix: Buffer): Promise<number> {
+  const key = prefix.length === 0 ? ZERO : prefix;
+  return (await client.kv.get(key, { countOnly: true })).header.revision;
+}
+
+export function watchPrefix(client: Client, prefix: Buffer, options: WatchOptions): Watch {
+  return prefix.length === 0
+    ? client.watch(ZERO, { fromKey: true, ...options })
+    : client.watch(prefix, { prefix: true, ...options });
 }
 
 function startOf(fields: RequestFields, prefix: Buffer): Buffer {
@@ -62,22 +77,25 @@ export async function searchKeys(
   const keys: string[] = [];
   let from = startOf(fields, prefix);
   let searched = 0;
+  const stepTo = (next: Buffer | undefined): ResponseOf<"search"> => {
+    return { keys, searched, next: next?.toString("latin1"), revision: options.revision };
+  };
   do {
     const page = await range(client, from, endOf(prefix), options);
     options.revision ||= page.header.revision;
     for (const { key } of page.kvs) {
       if (key.includes(contains)) {
         if (keys.length === SEARCH_STEP.matches) {
-          return { keys, searched, next: key.toString("latin1") };
+          return stepTo(key);
         }
         keys.push(key.toString("latin1"));
       }
       searched += 1;
     }
-    if (!page.more) return { keys, searched, next: undefined };
+    if (!page.more) return stepTo(undefined);
     from = Buffer.concat([page.kvs.at(-1)?.key ?? from, ZERO]);
   } while (searched < SEARCH_STEP.keys && performance.now() < untilMs);
-  return { keys, searched, next: from.toString("latin1") };
+  return stepTo(from);
 }
 
 export async function countKeys(
@@ -99,22 +117,24 @@ export async function waitForChange(
   client: Client,
   fields: RequestFields,
   signal: AbortSignal,
-): Promise<ResponseOf<"changes">> {
+): Promise<ResponseOf<"wait">> {
   const prefix = fields.key("prefix");
   const after = fields.count("after");
-  const key = prefix.length === 0 ? ZERO : prefix;
-  const { revision } = (await client.kv.get(key, { countOnly: true })).header;
+  const revision = await currentRevision(client, prefix);
   // A lower revision than the browser has seen means that the cluster was restored.
   if (after === 0 || revision < after) return { revision, hasChanged: true };
-  const span = prefix.length === 0 ? { fromKey: true } : { prefix: true };
-  const watch = client.watch(key, { ...span, startRevision: after + 1, signal });
-  const timer = setTimeout(() => watch.cancel(), CHANGE_WAIT_MS);
+  const watch = watchPrefix(client, prefix, { startRevision: after + 1, signal });
+  let mayHaveMissed = false;
+  const timer = setTimeout(() => {
+    mayHaveMissed = watch.isStale;
+    watch.cancel();
+  }, CHANGE_WAIT_MS);
   try {
     for await (const { events } of watch) {
       const last = events.at(-1)?.kv.modRevision;
       if (last !== undefined) return { revision: Math.max(last, revision), hasChanged: true };
     }
-    return { revision, hasChanged: false };
+    return { revision, hasChanged: mayHaveMissed };
   } catch (error) {
     if (isRefusal(error, "Compacted")) return { revision, hasChanged: true };
     throw error;
@@ -154,7 +174,7 @@ export async function readKey(client: Client, fields: RequestFields): Promise<Ke
 }
 
 /** Walks a key's history backwards, reading it just before each version's mod revision. */
-async function historyOf(
+export async function historyOf(
   client: Client,
   newest: KeyValue | undefined,
 ): Promise<{ versions: KeyValue[]; end: KeyView["end"] }> {
@@ -174,8 +194,8 @@ async function historyOf(
 }
 
 /**
- * Runs one step of the scan that totals the keys, bytes and writes of each directory. The browser
- * calls this repeatedly until the scan is complete.
+ * Runs one step of the scan that totals the keys, bytes and writes of each directory, which ends in
+ * a slash or a colon. The browser calls this repeatedly until the scan is complete.
  */
 export async function measureUsage(
   client: Client,
@@ -185,7 +205,10 @@ export async function measureUsage(
   let from = startOf(fields, prefix);
   let revision = fields.count("revision");
   let limit = USAGE_PAGE.keysMin;
-  const groups = new Map<string, PrefixUsage>();
+  const sort = fields.text("sort") === "writes" ? "writes" : "bytes";
+  const groupsMax = fields.count("limit");
+  const groups: PrefixUsage[] = [];
+  const total = { keys: 0, bytes: 0, writes: 0 };
   const untilMs = performance.now() + USAGE_STEP_MS;
   for (;;) {
     const page = await range(client, from, endOf(prefix), { limit, revision });
@@ -193,20 +216,28 @@ export async function measureUsage(
     let pageBytes = 1;
     for (const { key, value, version } of page.kvs) {
       // Skip a slash at the start of the key, so that "/a/b" is grouped under "/a/" and not "/".
-      const at = key.indexOf(SEPARATOR, Math.max(prefix.length, 1));
-      const name = key.toString("latin1", 0, at === -1 ? prefix.length : at + 1);
-      const group = groups.get(name) ?? { prefix: name, keys: 0, bytes: 0, writes: 0 };
-      groups.set(name, group);
-      group.keys += 1;
-      group.bytes += key.length + value.length;
-      group.writes += version;
+      const path = key.toString("latin1");
+      const skipped = Math.max(prefix.length, 1);
+      const at = path.slice(skipped).search(/[/:]/);
+      const name = at === -1 ? path : path.slice(0, skipped + at + 1);
+      if (groups.at(-1)?.prefix !== name) {
+        groups.push({ prefix: name, isKey: at === -1, keys: 0, bytes: 0, writes: 0 });
+      }
+      for (const sum of [groups.at(-1) as PrefixUsage, total]) {
+        sum.keys += 1;
+        sum.bytes += key.length + value.length;
+        sum.writes += version;
+      }
       pageBytes += key.length + value.length;
     }
     from = Buffer.concat([page.kvs.at(-1)?.key ?? from, ZERO]);
     if (!page.more || performance.now() > untilMs) {
       const next = page.more ? from.toString("latin1") : undefined;
       const remaining = page.count - page.kvs.length;
-      return { groups: [...groups.values()], next, revision, remaining };
+      const largest = groups.toSorted((a, b) => b[sort] - a[sort]).slice(0, groupsMax);
+      // The first and the last group may have more keys in other steps.
+      const kept = new Set([groups[0], groups.at(-1), ...largest]);
+      return { groups: groups.filter((one) => kept.has(one)), total, next, revision, remaining };
     }
     const fitting = Math.ceil((limit * USAGE_PAGE.bytes) / pageBytes);
     limit = Math.min(fitting, limit * 4, USAGE_PAGE.keysMax);

@@ -22,23 +22,31 @@ import {
   type ClusterObservation,
   sampleOf,
 } from "./cluster-view.ts";
+import type { KnownEndpoints } from "./endpoints.ts";
+import { LinkBlame } from "./link-blame.ts";
 import { isDenied, RequestRefused, refusalOf } from "./request.ts";
+import { RevisionTimes } from "./revision-times.ts";
 import { Timeline } from "./timeline.ts";
 
 const PERIOD_MS = 2_000;
 /** The polling period while no page is open. */
 const IDLE_PERIOD_MS = 15_000;
 const MEMBER_TIMEOUT_MS = 4_000;
+/** Long enough for the client to turn from a frozen member to another. */
+const CONTACT_TIMEOUT_MS = 2_800;
 const CHART_MS = 10 * 60_000;
 /** The health verdict uses the wording of this etcdctl minor version. */
 const ETCDCTL_MINOR = 7;
 
 export class Monitor {
   readonly timeline = new Timeline();
+  readonly revisionTimes = new RevisionTimes();
   readonly sinceMs = Date.now();
   /** The fleet's latest status. Undefined if the members run without agents. */
   fleet: FleetView | undefined;
   readonly #client: Client;
+  readonly #endpoints: KnownEndpoints;
+  readonly #linkBlame = new LinkBlame();
   readonly #tls: TlsOptions | undefined;
   readonly #closed = new AbortController();
   readonly #timer = setInterval(() => void this.refresh(IDLE_PERIOD_MS), IDLE_PERIOD_MS / 3);
@@ -50,22 +58,54 @@ export class Monitor {
   );
   #refreshing: Promise<void> | undefined;
   #refreshedAtMs = Number.NEGATIVE_INFINITY;
+  #hasContact = true;
 
-  constructor(client: Client, tls: TlsOptions | undefined) {
+  constructor(client: Client, endpoints: KnownEndpoints, tls: TlsOptions | undefined) {
     this.#client = client;
+    this.#endpoints = endpoints;
     this.#tls = tls;
+    endpoints.applyTo(client);
+    // Learn the other members now, while the given endpoints are likely to work.
+    void this.refresh();
+  }
+
+  /** Why the last poll failed, if it did. */
+  get failure(): RequestRefused | undefined {
+    return this.#state instanceof RequestRefused ? this.#state : undefined;
+  }
+
+  /** The etcd versions of the members that responded to the last poll. */
+  get versions(): string[] {
+    return this.#last?.assessment.rows.flatMap(({ version }) => version ?? []) ?? [];
+  }
+
+  /** Says why the cluster serves no reads, if it does not. It needs no permission. */
+  async checkContact(): Promise<string | undefined> {
+    const problem = await this.#client.cluster
+      .memberList({ timeoutMs: CONTACT_TIMEOUT_MS, requireLeader: true })
+      .then(
+        () => undefined,
+        // Refused credentials are a response too. Each page reports them.
+        (error: unknown) => (isAboutCredentials(error) ? undefined : refusalOf(error).message),
+      );
+    // The last poll is out of date if contact has just been lost or regained.
+    if (this.#hasContact !== (problem === undefined)) void this.refresh(0);
+    this.#hasContact = problem === undefined;
+    return problem;
   }
 
   /** Polls the cluster, unless the last poll is less than `ageMsMax` old. Never rejects. */
   async refresh(ageMsMax = PERIOD_MS): Promise<void> {
-    if (performance.now() - this.#refreshedAtMs < ageMsMax) return;
-    this.#refreshing ??= this.#observe()
+    if (performance.now() - this.#refreshedAtMs < ageMsMax) return await this.#refreshing;
+    const atMs = Date.now();
+    this.#refreshing ??= this.#observe(atMs)
       .catch((error: Error) => {
         const { message } = error;
         const remedy = "Check that the members are running, and the console's --endpoints.";
         const text = `${message}${tlsHintOf(error)}. ${remedy}`;
         this.#state =
           error instanceof RequestRefused ? error : new RequestRefused("unavailable", text);
+        if (!(error instanceof RequestRefused)) this.timeline.observeSilence(atMs, message);
       })
       .finally(() => {
         this.#refreshing = undefined;
@@ -102,16 +142,24 @@ export class Monitor {
     this.#closed.abort();
   }
 
-  async #observe(): Promise<void> {
-    const atMs = Date.now();
+  async #observe(atMs: number): Promise<void> {
     const failures: unknown[] = [];
-    const poll = await pollCluster(this.#reader(failures), this.#client.endpoints).finally(() => {
+    const responders = new Map<string, bigint>();
+    const reader = this.#reader(failures, responders);
+    const poll = await pollCluster(reader, this.#client.endpoints).finally(() => {
       // Report rejected credentials as an error. Otherwise the members would appear to be down.
       const refused = failures.find(isAboutCredentials);
       if (refused !== undefined) throw refusalOf(refused);
     });
     const before = this.#last;
-    const now = { atMs, poll, assessment: assessPoll(poll, ETCDCTL_MINOR) };
+    const assessment = this.#linkBlame.temper(assessPoll(poll, ETCDCTL_MINOR), atMs);
+    const now = { atMs, poll, assessment };
+    if (!this.#closed.signal.aborted) {
+      this.#endpoints.learn(poll.members, responders);
+      this.#endpoints.applyTo(this.#client);
+    }
+    const leader = poll.members.find(({ member, status }) => status?.leader === member.id)?.status;
+    if (leader !== undefined) this.revisionTimes.note(leader.header.revision, atMs, Date.now());
     for (const { repairEvents = [] } of poll.members) this.timeline.addRepairs(repairEvents);
     this.timeline.observe(now, before);
     await this.#readFleet(now);
@@ -146,7 +194,8 @@ export class Monitor {
     return httpGet(url, { tls: this.#tls, timeoutMs: MEMBER_TIMEOUT_MS, signal, headers });
   }
 
-  #reader(failures: unknown[]): ClusterReader {
+  /** The reader adds its errors to `failures`, and who responds at which URL to `responders`. */
+  #reader(failures: unknown[], responders = new Map<string, bigint>()): ClusterReader {
     const record = (error: unknown): never => {
       failures.push(...(error instanceof AggregateError ? error.errors : [error]));
       throw error;
@@ -158,7 +207,11 @@ export class Monitor {
       timeoutMs: MEMBER_TIMEOUT_MS,
       list: () => listByFirst(client, MEMBER_TIMEOUT_MS).catch(record),
       get: async (url) => (await this.#get(url)).body,
-      status: (endpoint) => client.at(endpoint).status(options).catch(record),
+      status: async (endpoint) => {
+        const status = await client.at(endpoint).status(options).catch(record);
+        responders.set(endpoint, status.header.memberId);
+        return status;
+      },
       alarms: async (endpoint) => {
         return (await client.maintenance.alarms("none", { ...options, endpoint })).alarms;
       },

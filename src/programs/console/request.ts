@@ -1,7 +1,7 @@
 /** Validates the fields of a request, and turns errors into what the browser shows. */
 import { ClientError, isRefusal } from "#client";
 import { array, boolean, count, matches, type Schema, string } from "#schema";
-import type { Failure } from "./api.ts";
+import type { Attempt, Failure } from "./api.ts";
 
 const STATUS_OF: Readonly<Record<Failure["kind"], number>> = {
   invalid: 400,
@@ -9,8 +9,25 @@ const STATUS_OF: Readonly<Record<Failure["kind"], number>> = {
   denied: 403,
   conflict: 409,
   compacted: 410,
+  refused: 422,
   unavailable: 503,
+  unknown: 504,
 };
+
+const NO_SERVICE = /deadline exceeded|timed out|no leader|leader changed|connection/;
+/** Errors that repeating the request does not fix, each with its next step. */
+const REFUSALS: readonly (readonly [RegExp, string])[] = [
+  [
+    /request is too large|larger than max/,
+    "The value is too large. Shorten it, or raise --max-request-bytes on the members.",
+  ],
+  [/database space exceeded/, "The store is full. The Cluster page says how to free space."],
+  [
+    /^holdfast: .*quota/,
+    "A quota is used up. Delete keys or wait, or see `holdfast ctl quota list` for the limits.",
+  ],
+  [/bad leader transferee/, "That member cannot lead. Choose a voting member that responds."],
+];
 
 export class RequestRefused extends Error {
   readonly kind: Failure["kind"];
@@ -46,8 +63,29 @@ export function refusalOf(error: unknown): RequestRefused {
     const remedy = "Search for a prefix that your roles cover, or ask for a role that covers this.";
     return new RequestRefused("denied", `Your user does not have this permission. ${remedy}`);
   }
-  const detail = error instanceof ClientError && error.detail ? ` (${error.detail})` : "";
-  return new RequestRefused("unavailable", message + detail);
+  const refused = REFUSALS.find(([pattern]) => pattern.test(message));
+  if (refused !== undefined) return new RequestRefused("refused", `${refused[1]} (${message})`);
+  const detail = error instanceof ClientError && error.detail ? `: ${error.detail}` : "";
+  const isSilent = error instanceof ClientError && NO_SERVICE.test(message);
+  const text = isSilent
+    ? "The cluster does not respond, or has no quorum."
+    : "The cluster could not serve the request.";
+  const remedy = "See the Cluster page, or run `holdfast health`, for the cause.";
+  return new RequestRefused("unavailable", `${text} ${remedy} (${message}${detail})`);
+}
+
+/** Throws the error of a write that was sent, as "unknown" unless it certainly had no effect. */
+export function failedWrite(error: unknown): never {
+  const refusal = refusalOf(error);
+  const isUnsent = error instanceof ClientError && error.isUnprocessed;
+  throw refusal.kind === "unavailable" && !isUnsent
+    ? new RequestRefused("unknown", refusal.message)
+    : refusal;
+}
+
+/** The result of checking a write that has had no effect, but may be on its way. */
+export function notApplied(): RequestRefused {
+  return new RequestRefused("unknown", "It has not been applied so far. You can send it again.");
 }
 
 /**
@@ -77,6 +115,16 @@ export class RequestFields {
 
   count(name: string): number {
     return this.#read(name, count, "a whole number, 0 or more");
+  }
+
+  has(name: string): boolean {
+    return this.#fields[name] !== undefined;
+  }
+
+  attempt(): Attempt {
+    const given = this.has("attempt") ? this.text("attempt") : "first";
+    if (given === "first" || given === "again" || given === "check") return given;
+    throw new RequestRefused("invalid", '"attempt" must be first, again or check.');
   }
 
   flag(name: string): boolean {

@@ -1,13 +1,15 @@
 /** Handles console logins, and gives each login session a connection to the cluster. */
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { type Client, isRefusal, METHODS, type TlsOptions } from "#client";
+import { KnownEndpoints } from "./endpoints.ts";
 import { Monitor } from "./monitor.ts";
-import { RequestRefused } from "./request.ts";
+import { isDenied, RequestRefused } from "./request.ts";
 
 const SESSION_MS = 8 * 60 * 60_000;
 const SESSIONS_MAX = 64;
 /** Concurrent logins are limited, because each makes the cluster compute a bcrypt hash. */
 const PENDING_LOGINS_MAX = 4;
+const MEMBER_TIMEOUT_MS = 3_000;
 
 export type Auth =
   { readonly mode: "none" | "cluster" } | { readonly mode: "token"; readonly token: string };
@@ -16,6 +18,8 @@ export interface SessionOptions {
   readonly auth: Auth;
   /** Connects as a cluster user or, without one, with the console's own credentials. */
   readonly connect: (user?: { name: string; password: string }) => Promise<Client>;
+  /** The user of the console's own credentials, if they name one. */
+  readonly userName?: string | undefined;
   /** TLS options for fetching the members' HTTP status pages. */
   readonly clusterTls?: TlsOptions | undefined;
 }
@@ -23,11 +27,13 @@ export interface SessionOptions {
 export interface Connection {
   readonly client: Client;
   readonly monitor: Monitor;
+  readonly userName: string | undefined;
 }
 
 export class Sessions {
   readonly #options: SessionOptions;
   readonly #client: Client;
+  readonly #endpoints: KnownEndpoints;
   /** The cluster connection that all sessions share. Undefined if each user has their own. */
   readonly #shared: Connection | undefined;
   readonly #sessions = new Map<string, { connection: Connection; expiry: NodeJS.Timeout }>();
@@ -37,7 +43,9 @@ export class Sessions {
   constructor(options: SessionOptions, client: Client) {
     this.#options = options;
     this.#client = client;
-    this.#shared = options.auth.mode === "cluster" ? undefined : this.#connectionOf(client);
+    this.#endpoints = new KnownEndpoints(client.endpoints);
+    this.#shared =
+      options.auth.mode === "cluster" ? undefined : this.#connectionOf(client, options.userName);
   }
 
   connection(session: string): Connection {
@@ -51,8 +59,11 @@ export class Sessions {
   /** Resolves with the new session's ID. */
   async login(name: string, secret: string): Promise<string> {
     const { auth } = this.#options;
-    if (auth.mode === "token" && !timingSafeEqual(sha256(secret), sha256(auth.token))) {
-      throw new RequestRefused("denied", "The access token is wrong.");
+    if (auth.mode === "token" && !timingSafeEqual(sha256(secret.trim()), sha256(auth.token))) {
+      throw new RequestRefused(
+        "denied",
+        "The access token is wrong. Use the one that the console printed, or its token file.",
+      );
     }
     const connection = this.#shared ?? (await this.#connectAs(name, secret));
     const [oldest = ""] = this.#sessions.keys();
@@ -89,7 +100,8 @@ export class Sessions {
     }
     this.#pendingLogins += 1;
     try {
-      await this.#client.unary(METHODS.authenticate, { name, password });
+      const endpoint = await this.#servingEndpoint();
+      await this.#client.unary(METHODS.authenticate, { name, password }, { endpoint });
     } catch (error) {
       if (isRefusal(error, "AuthFailed")) {
         throw new RequestRefused("denied", "The user name or password is wrong.");
@@ -100,11 +112,30 @@ export class Sessions {
     } finally {
       this.#pendingLogins -= 1;
     }
-    return this.#connectionOf(await this.#options.connect({ name, password }));
+    return this.#connectionOf(await this.#options.connect({ name, password }), name);
   }
 
-  #connectionOf(client: Client): Connection {
-    return { client, monitor: new Monitor(client, this.#options.clusterTls) };
+  /** The first member with a leader to respond, so that a frozen one cannot fail a login. */
+  async #servingEndpoint(): Promise<string> {
+    const client = this.#client;
+    this.#endpoints.applyTo(client);
+    const options = { timeoutMs: MEMBER_TIMEOUT_MS, failFast: true, requireLeader: true };
+    const asked = client.endpoints.map(async (endpoint) => {
+      await client.cluster.memberList({ ...options, endpoint }).catch((error: unknown) => {
+        if (!isRefusal(error, "UserEmpty") && !isDenied(error)) throw error;
+      });
+      return endpoint;
+    });
+    return await Promise.any(asked).catch(({ errors: [error] }: AggregateError) => {
+      const text = "Nobody can log in, because the cluster has no quorum or does not respond.";
+      const remedy = `Run \`holdfast health\` for the cause. (${(error as Error).message})`;
+      throw new RequestRefused("unavailable", `${text} ${remedy}`);
+    });
+  }
+
+  #connectionOf(client: Client, userName: string | undefined): Connection {
+    const monitor = new Monitor(client, this.#endpoints, this.#options.clusterTls);
+    return { client, monitor, userName };
   }
 }
 

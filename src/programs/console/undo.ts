@@ -2,6 +2,7 @@
 import type { Client } from "#client";
 import {
   bytesOfItem,
+  keySpan,
   planUndo,
   positionOf,
   prefixSpan,
@@ -12,7 +13,7 @@ import {
   UndoWriter,
 } from "#undo";
 import type { UndoView } from "./api.ts";
-import { type RequestFields, RequestRefused } from "./request.ts";
+import { notApplied, refusalOf, type RequestFields, RequestRefused } from "./request.ts";
 
 /**
  * The size limit of an undo plan, which is held in memory. For a larger undo, the user is told to
@@ -43,7 +44,12 @@ export async function makeUndo(
   const previewed = { keepAfter: fields.count("keepAfter"), history: fields.text("history") };
   const { steps, ...revisions } = await plan(client, fields, signal, previewed);
   const outcomes: UndoStep[] = steps.filter(({ action }) => action === "skip");
-  await new UndoWriter({ client, options: {} }, (outcome) => outcomes.push(outcome)).write(steps);
+  if (fields.attempt() === "check" && outcomes.length < steps.length) throw notApplied();
+  const writer = new UndoWriter({ client, options: {} }, (outcome) => outcomes.push(outcome));
+  await writer.write(steps).catch((error: unknown) => {
+    const { message } = refusalOf(error);
+    throw new RequestRefused("unknown", `The undo stopped, and may be partly applied. ${message}`);
+  });
   return { ...viewOf(outcomes), ...revisions };
 }
 
@@ -54,19 +60,28 @@ async function plan(
   previewed?: { readonly keepAfter: number; readonly history: string },
 ) {
   const prefix = fields.key("prefix");
-  if (prefix.length === 0) throw new RequestRefused("invalid", "The prefix must not be empty.");
+  const isOneChange = fields.has("firstKey");
+  if (prefix.length === 0 && !isOneChange) {
+    throw new RequestRefused("invalid", "The prefix must not be empty.");
+  }
   const toRevision = fields.count("toRevision");
   if (toRevision === 0) throw new RequestRefused("invalid", "The revision must be 1 or higher.");
   const rules = { isOnlyDeleted: fields.flag("isOnlyDeleted"), leased: "skip" } as const;
   const cluster = { client, options: { signal } };
-  const span = prefixSpan(prefix);
+  const span = isOneChange
+    ? { from: keySpan(fields.key("firstKey")).from, to: keySpan(fields.key("lastKey")).to }
+    : prefixSpan(prefix);
   const { revision, clusterId, incarnation } = await positionOf(cluster, span);
   const history = `${clusterId.toString(16)} ${incarnation ?? ""}`;
-  const { keepAfter, history: seen } = previewed ?? { keepAfter: revision, history };
-  if (seen !== history || keepAfter > revision) {
-    throw new RequestRefused("conflict", "The cluster was wiped or restored since the preview.");
+  const { keepAfter: previewedAt, history: seen } = previewed ?? { keepAfter: revision, history };
+  if (seen !== history || previewedAt > revision) {
+    throw new RequestRefused(
+      "conflict",
+      "The cluster was wiped or restored since the preview. Check the new one.",
+    );
   }
-  if (keepAfter < toRevision) {
+  const keepAfter = isOneChange ? toRevision + 1 : previewedAt;
+  if (previewedAt < Math.max(keepAfter, toRevision)) {
     throw new RequestRefused("invalid", "This revision does not exist yet. Choose an earlier one.");
   }
   const earlier = stateInHistory(cluster, span, toRevision);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { editableText, formatsOf, isSecret, render } from "./values.ts";
+import { editableText, excerptOf, formatsOf, render } from "./values.ts";
 
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 
@@ -24,12 +24,9 @@ test("values: a value that an HTML text area would alter is not editable", () =>
   assert.equal(editableText(bytes("\xff")), undefined);
 });
 
-test("values: secrets are recognized by key or by content", () => {
-  assert.ok(isSecret(bytes("/registry/secrets/default/db"), bytes("")));
-  for (const value of ['{"password": "x"}', "API_KEY=x", "postgres://ann:x@db/shop"]) {
-    assert.ok(isSecret(bytes("config"), bytes(value)), value);
-  }
-  assert.ok(!isSecret(bytes("config"), bytes('{"url":"http://db:5432/shop"}')));
+test("values: an excerpt is one short line, and never a secret", () => {
+  assert.equal(excerptOf(bytes("a"), bytes("x\n".repeat(99))), `${"x ".repeat(60)}…`);
+  assert.equal(excerptOf(bytes("a"), bytes(`${"x\n".repeat(99)}password=1`)), undefined);
 });
 
 test("values: YAML in the YAML view → exactly as stored", () => {
@@ -48,7 +45,9 @@ test("values: JSON in the YAML view → numbers as written, strings stay strings
   }
 });
 
-test("values: a carriage return that would hide text → shown in hexadecimal", () => {
-  assert.deepEqual(formatsOf(bytes("deny\rallow")), ["hex"]);
+test("values: a carriage return that would hide text → shown as an escape", () => {
+  assert.deepEqual(formatsOf(bytes("deny\rallow")), ["text", "hex"]);
+  assert.equal(render(bytes("deny\rallow"), "text"), "deny\\x0dallow");
+  assert.match(render(bytes("a".repeat(9_000)), "hex"), /\n00002320 [ 61]+a{8}$/);
   assert.deepEqual(formatsOf(bytes("deny\r\nallow")), ["text", "hex"]);
 });

@@ -1,8 +1,8 @@
-/** Decodes values for display, and recognizes secrets. */
+/** Decodes values for display. */
+import { isUtf8 } from "node:buffer";
 import { type Document, isCollection, parseDocument, Scalar, visit } from "yaml";
 import {
   hexDump,
-  kubernetesKind,
   plain,
   prettyJson,
   prettyKubernetes,
@@ -10,34 +10,37 @@ import {
   readableText,
 } from "#key-view";
 import type { ValueFormat } from "./api.ts";
+import { isSecret } from "./secrets.ts";
 
 const SHOWN_CHARACTERS_MAX = 200_000;
+/** As many bytes as a hex dump shows in that many characters. */
+const DUMP_BYTES_MAX = 40_000;
+const EXCERPT_CHARACTERS_MAX = 120;
+/** A value counts as text if, beyond the first, at most this share of it needs escapes. */
+const ESCAPED_SHARE_MAX = 0.1;
+const UNPRINTABLE = /(?![\t\n]|\r\n)[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
 /** Larger values are not parsed as YAML, because parsing is slow and blocks all other requests. */
 const YAML_BYTES_MAX = 64 * 1024;
 
 const WORD = /^[a-z][\w./-]*$/i;
 const KEYWORD = /^(?:y|n|yes|no|on|off|true|false|null|e[-+]?\d+)$/i;
 
-const SECRET_WORD = "secret|passw(?:or)?d|token|credential|(?:private|api|access)[-_]?key";
-const SECRET_KEY = new RegExp(`${SECRET_WORD}|\\.key$`, "i");
-const SECRET_VALUE = new RegExp(
-  `PRIVATE KEY-----|(?:${SECRET_WORD})s?["']?\\s{0,8}[:=]|://[^\\s/:@]{0,99}:[^\\s/@]{1,199}@`,
-  "i",
-);
-
-/** Guesses from the key's name and the value's content whether the value is a secret. */
-export function isSecret(key: Buffer, value: Buffer): boolean {
-  return (
-    SECRET_KEY.test(key.toString("latin1")) ||
-    kubernetesKind(value) === "Secret" ||
-    SECRET_VALUE.test(value.toString("latin1"))
-  );
+/** The start of a value on one line, for a list. Undefined if it looks like a secret. */
+export function excerptOf(key: Buffer, value: Buffer): string | undefined {
+  if (value.length === 0) return "";
+  if (isSecret(key, value)) return undefined;
+  const text = (escapedText(value) ?? `${value.length} bytes of binary data`).replace(/\s+/g, " ");
+  return text.length > EXCERPT_CHARACTERS_MAX ? `${text.slice(0, EXCERPT_CHARACTERS_MAX)}…` : text;
 }
 
 /** The formats that fit a value, the best first. */
 export function formatsOf(value: Buffer): [ValueFormat, ...ValueFormat[]] {
   const text = readableText(value);
-  if (text === undefined) return asProtobuf(value) === undefined ? ["hex"] : ["protobuf", "hex"];
+  if (text === undefined) {
+    const others: [ValueFormat, ...ValueFormat[]] =
+      escapedText(value) === undefined ? ["hex"] : ["text", "hex"];
+    return asProtobuf(value) === undefined ? others : ["protobuf", ...others];
+  }
   const isJson = /^\s*[[{]/.test(text) && prettyJson(text, plain) !== undefined;
   const isYaml = parseYaml(text) !== undefined;
   if (isJson) return isYaml ? ["json", "yaml", "text", "hex"] : ["json", "text", "hex"];
@@ -46,7 +49,7 @@ export function formatsOf(value: Buffer): [ValueFormat, ...ValueFormat[]] {
 
 /** Formats a value for display. If it is not valid in `format`, falls back to text, then to hex. */
 export function render(value: Buffer, format: ValueFormat): string {
-  const whole = decode(value, format) ?? readableText(value) ?? hexDump(value);
+  const whole = decode(value, format) ?? escapedText(value) ?? hexDump(value, DUMP_BYTES_MAX);
   const hidden = whole.length - SHOWN_CHARACTERS_MAX;
   if (hidden <= 0) return whole;
   return `${whole.slice(0, SHOWN_CHARACTERS_MAX)}\n... and ${hidden} characters more`;
@@ -61,7 +64,7 @@ export function editableText(value: Buffer): string | undefined {
 }
 
 function decode(value: Buffer, format: ValueFormat): string | undefined {
-  if (format === "hex") return hexDump(value);
+  if (format === "hex") return hexDump(value, DUMP_BYTES_MAX);
   if (format === "protobuf") return asProtobuf(value);
   const text = readableText(value);
   if (text === undefined || format === "text") return text;
@@ -70,6 +73,19 @@ function decode(value: Buffer, format: ValueFormat): string | undefined {
   // 1.1.
   const document = prettyJson(text, plain) === undefined ? undefined : parseYaml(text);
   return document === undefined ? text : jsonAsYaml(document);
+}
+
+/** The value as text, with `\xNN` for each unprintable byte. Undefined if it is mostly binary. */
+function escapedText(value: Buffer): string | undefined {
+  const isUnicode = isUtf8(value);
+  const encoding = isUnicode ? "utf8" : "latin1";
+  let escapes = 0;
+  const text = value.toString(encoding).replace(isUnicode ? UNPRINTABLE : /[^\t\n -~]/g, (one) => {
+    escapes += 1;
+    return Buffer.from(one, encoding).toString("hex").replace(/../g, "\\x$&");
+  });
+  const isText = escapes <= Math.min(1 + value.length * ESCAPED_SHARE_MAX, value.length / 2);
+  return isText ? text : undefined;
 }
 
 function asProtobuf(value: Buffer): string | undefined {

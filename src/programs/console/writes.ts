@@ -1,9 +1,19 @@
 /**
  * The API calls that `--allow-writes` enables. A write fails if its keys have changed since the
- * user viewed them.
+ * user viewed them, so it is safe to send it again when its outcome is unknown.
  */
-import { type Client, compare, type Compare, op, type Op } from "#client";
-import { type RequestFields, RequestRefused } from "./request.ts";
+import { type Client, compare, type Compare, isRefusal, op, type Op } from "#client";
+import { historyOf } from "./keys.ts";
+import { failedWrite, notApplied, type RequestFields, RequestRefused } from "./request.ts";
+
+interface Change {
+  readonly condition: Compare;
+  readonly operation: Op;
+  /** What it means that the condition is false. */
+  readonly conflict: string;
+  /** Whether an earlier attempt has taken effect. */
+  isApplied(): Promise<boolean>;
+}
 
 export async function putKey(client: Client, fields: RequestFields): Promise<void> {
   await swap(client, fields, Buffer.from(fields.text("value")));
@@ -14,7 +24,8 @@ export async function revertKey(client: Client, fields: RequestFields): Promise<
   const revision = fields.count("toRevision");
   const [earlier] = (await client.kv.get(keyOf(fields), { revision })).kvs;
   if (earlier === undefined) {
-    throw new RequestRefused("invalid", `The key did not exist at revision ${revision}.`);
+    const text = `The key did not exist at revision ${revision}. Choose one from its history.`;
+    throw new RequestRefused("invalid", text);
   }
   await swap(client, fields, earlier.value);
 }
@@ -22,33 +33,72 @@ export async function revertKey(client: Client, fields: RequestFields): Promise<
 export async function deleteKeys(client: Client, fields: RequestFields): Promise<void> {
   const key = keyOf(fields);
   const span = { prefix: fields.flag("isPrefix") };
-  const isUnchanged = compare.modRevision(key, "<", fields.count("revision") + 1, span);
-  await commit(client, isUnchanged, op.delete(key, span));
+  const revision = fields.count("revision");
+  const remaining = { ...span, maxCreateRevision: revision, keysOnly: true, limit: 1 };
+  await commit(client, fields, {
+    condition: compare.modRevision(key, "<", revision + 1, span),
+    operation: op.delete(key, span),
+    conflict: span.prefix
+      ? "Another client has written under this prefix since the keys were counted."
+      : "Another client has changed the key since you opened it.",
+    isApplied: async () => (await client.kv.get(key, remaining)).kvs.length === 0,
+  });
 }
 
 export async function moveLeader(client: Client, fields: RequestFields): Promise<void> {
   const { members } = await client.cluster.memberList();
   const target = members.find(({ id }) => id.toString(16) === fields.text("id"));
-  if (target === undefined) throw new RequestRefused("invalid", "The cluster has no such member.");
+  if (target === undefined) {
+    throw new RequestRefused("invalid", "The cluster has no such member. Choose another.");
+  }
   const { leader } = await client.at(target.clientUrls[0] ?? "").status();
+  if (leader === target.id) return;
+  if (fields.attempt() === "check") throw notApplied();
   const url = members.find(({ id }) => id === leader)?.clientUrls[0];
-  if (url === undefined) throw new RequestRefused("unavailable", `${target.name} has no leader.`);
-  await client.at(url).moveLeader(target.id);
+  if (url === undefined) {
+    throw new RequestRefused("unavailable", `${target.name} has no leader. Try again later.`);
+  }
+  await client.at(url).moveLeader(target.id).catch(failedWrite);
 }
 
 function swap(client: Client, fields: RequestFields, value: Buffer): Promise<void> {
   const key = keyOf(fields);
   const seen = fields.count("modRevision");
-  // An existing key keeps its lease.
-  const put = op.put(key, value, { ignoreLease: seen !== 0 });
-  return commit(client, compare.modRevision(key, "=", seen), put);
+  return commit(client, fields, {
+    condition: compare.modRevision(key, "=", seen),
+    // An existing key keeps its lease.
+    operation: op.put(key, value, { ignoreLease: seen !== 0 }),
+    conflict:
+      seen === 0
+        ? "The key exists already."
+        : "Another client has changed the key since you opened it.",
+    isApplied: async () => {
+      const { versions } = await historyOf(client, (await client.kv.get(key)).kvs[0]);
+      const next = versions.findLast(({ modRevision }) => modRevision > seen);
+      return next?.value.equals(value) === true;
+    },
+  });
 }
 
-async function commit(client: Client, condition: Compare, change: Op): Promise<void> {
-  const response = await client.kv.commit({ compare: [condition], success: [change], failure: [] });
-  if (response.succeeded) return;
-  const text = "Another client wrote here in the meantime, so nothing was changed.";
-  throw new RequestRefused("conflict", `${text} Look at the current data and try again.`);
+async function commit(client: Client, fields: RequestFields, change: Change): Promise<void> {
+  const attempt = fields.attempt();
+  const success = attempt === "check" ? [] : [change.operation];
+  let holds: boolean;
+  try {
+    holds = (await client.kv.commit({ compare: [change.condition], success, failure: [] }))
+      .succeeded;
+  } catch (error) {
+    // etcd applies the write that crosses its space quota, and then reports that it is full.
+    if (isRefusal(error, "NoSpace") && (await change.isApplied())) return;
+    return failedWrite(error);
+  }
+  if (holds && attempt !== "check") return;
+  if (attempt !== "first" && (await change.isApplied())) return;
+  if (holds) throw notApplied();
+  throw new RequestRefused(
+    "conflict",
+    `${change.conflict} Check its current state before you go on.`,
+  );
 }
 
 function keyOf(fields: RequestFields): Buffer {

@@ -28,7 +28,20 @@ export function consoleOf(endpoints: readonly string[], more: Partial<ConsoleOpt
   });
 }
 
-/** Fails on serious accessibility violations. SCREENSHOTS=<directory> also saves screenshots. */
+/** What a user does on a page. */
+export function userOf(page: () => Page) {
+  const click = (role: "button" | "link") => (name: string) =>
+    page().getByRole(role, { name, exact: true }).first().click();
+  return {
+    see: (text: string | RegExp, within = "body") =>
+      page().locator(within).getByText(text).first().waitFor(),
+    press: click("button"),
+    follow: click("link"),
+    closed: () => page().locator("dialog").waitFor({ state: "detached" }),
+  };
+}
+
+/** Fails on serious accessibility violations. */
 export async function inspect(page: Page, name: string): Promise<void> {
   if ((await page.evaluate("typeof axe")) === "undefined") await page.evaluate(axe.source);
   const { violations } = await page.evaluate<axe.AxeResults>(
@@ -38,6 +51,11 @@ export async function inspect(page: Page, name: string): Promise<void> {
     .filter(({ impact }) => impact === "serious" || impact === "critical")
     .map(({ id, nodes }) => `${name}: ${id}: ${nodes[0]?.html}`);
   assert.deepEqual(serious, []);
+  await screenshot(page, name);
+}
+
+/** With SCREENSHOTS=<directory>, saves the page wide and narrow, dark and light. */
+export async function screenshot(page: Page, name: string): Promise<void> {
   const directory = process.env.SCREENSHOTS;
   if (directory === undefined) return;
   for (const [size, viewport] of Object.entries({ narrow: NARROW, wide: WIDE })) {

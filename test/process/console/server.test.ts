@@ -79,7 +79,7 @@ test("console: behind a proxy it prints an access token and requires it", async 
   assert.equal((await post(url, "session", {})).status, 401);
   assert.equal((await post(url, "undo", {})).status, 401);
   assert.equal((await post(url, "login", { name: "", secret: "guess" })).status, 403);
-  const { session } = await post(url, "login", { name: "", secret });
+  const { session } = await post(url, "login", { name: "", secret: `${secret} ` });
   const headers = { authorization: `Bearer ${session}` };
   assert.equal((await post(url, "logout", {}, headers)).status, 200);
   assert.equal((await post(url, "session", {}, headers)).status, 401);

@@ -13,7 +13,7 @@ import { AuthClient, grant, READ } from "../../support/harness/auth.ts";
 import { ProcessCluster } from "../../support/harness/cluster.ts";
 import { poll } from "../../support/harness/process.ts";
 import { launch, SKIP } from "../../support/harness/chromium.ts";
-import { clientOf, consoleOf, inspect, WAIT_MS, WIDE } from "./browser.ts";
+import { clientOf, consoleOf, inspect, userOf, WAIT_MS, WIDE } from "./browser.ts";
 
 const KEYS = registryKeys(REGISTRY_PREFIX_DEFAULT);
 
@@ -31,12 +31,8 @@ describe("console", { skip: SKIP }, () => {
     consoles.push(running);
     return running.url;
   };
-  const see = (text: string | RegExp, within = "body") =>
-    page.locator(within).getByText(text).first().waitFor();
-  const press = (name: string) => page.getByRole("button", { name, exact: true }).first().click();
-  const follow = (name: string) => page.getByRole("link", { name, exact: true }).first().click();
+  const { see, press, follow, closed } = userOf(() => page);
   const stored = async (key: string) => (await client.kv.get(key)).kvs[0]?.value.toString();
-  const closed = () => page.locator("dialog").waitFor({ state: "detached" });
 
   before(async () => {
     // One at a time: if either fails, `after` must know the other, or the process never exits.
@@ -79,6 +75,7 @@ describe("console", { skip: SKIP }, () => {
     await client.kv.put("app/config", '{"replicas":5,"image":"shop:1.4"}');
     await see('"replicas": 5', ".value");
     await see('"replicas": 3', "del");
+    await see(/^5$/, "ins mark");
     await inspect(page, "keys");
     await follow("YAML");
     await see("replicas: 5", ".value");
@@ -102,14 +99,14 @@ describe("console", { skip: SKIP }, () => {
     await see("Conflict", "dialog");
     await inspect(page, "edit");
     assert.equal(await stored("app/config"), "theirs");
-    await press("Cancel");
-    await edit("mine");
-    await press("Save");
+    await see("- theirs", "dialog");
+    await press("Overwrite");
     await see("mine", ".value");
     await press("Revert to this");
     await see("+ theirs", "dialog");
     await press("Revert");
     await closed();
+    await see("Reverted app/config");
     assert.equal(await stored("app/config"), "theirs");
   });
 
@@ -146,8 +143,6 @@ describe("console", { skip: SKIP }, () => {
     await client.kv.put("odd/late", "");
     await press("Delete 3 keys");
     await see("Conflict", "dialog");
-    await press("Cancel");
-    await press("Delete prefix");
     await press("Delete 4 keys");
     await see("No key begins with this prefix");
     assert.equal(await stored("app/config"), "theirs");
@@ -168,15 +163,14 @@ describe("console", { skip: SKIP }, () => {
     await see("2 to create, 0 to change, 0 to delete", "dialog");
     await client.kv.put("shop/stock", "theirs");
     await press("Undo 2 keys");
-    await see("1 created, 0 changed, 0 deleted, 1 skipped", "dialog");
-    await press("Close");
+    await see("1 created, 0 changed, 0 deleted, 1 skipped", ".outcome");
     const values = () =>
       Promise.all(["price", "stock", "title"].map((key) => stored(`shop/${key}`)));
     assert.deepEqual(await values(), ["0", "theirs", "Socks"]);
     await page.goto(`${url}/keys?prefix=shop/&key=shop/price`);
     await press("Undo directory to this");
     await press("Undo 4 keys");
-    await see("0 created, 1 changed, 3 deleted", "dialog");
+    await see("0 created, 1 changed, 3 deleted", ".outcome");
     await inspect(page, "undone");
     assert.deepEqual(await values(), ["10", undefined, undefined]);
     await client.kv.delete("shop/price");
@@ -252,8 +246,8 @@ describe("console", { skip: SKIP }, () => {
     await see(/^deploy\s*lease b2\s*1\s*deploy\/b2$/, "[aria-label=Locks]");
     await client.kv.put("scheduler/a1", "web-7", { lease: 0xa1n });
     await client.kv.put("vault/a1", "password=hunter2", { lease: 0xa1n });
-    await see(/^scheduler\s*web-7\s*0/, "[aria-label=Locks]");
-    await see(/^vault\s*lease a1\s*0/, "[aria-label=Locks]");
+    await see(/^scheduler\s*web-7\s*1/, "[aria-label=Elections]");
+    await see(/^vault\s*•+ \(looks like a secret/, "[aria-label=Elections]");
     await inspect(page, "leases");
   });
 
@@ -303,9 +297,10 @@ describe("console", { skip: SKIP }, () => {
     for (const address of cluster.addresses) await see(address, "[aria-label=Members]");
     await see(`${HOLDFAST_VERSION}etcd API`, "[aria-label=Members]");
     await poll(
-      "the latency of writes",
+      "the latency of writes through the JSON gateway",
       async () => {
-        await client.kv.put("latency", "");
+        const put = { method: "POST", body: JSON.stringify({ key: btoa("latency") }) };
+        await (await fetch(`${cluster.member(0).clientUrl}/v3/kv/put`, put)).text();
         const chart = page.locator(".card", { hasText: "Request latency" });
         return /Writes \d/.test((await chart.textContent()) ?? "");
       },

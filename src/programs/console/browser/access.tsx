@@ -1,14 +1,14 @@
 /** The view of users and roles. */
 import type { AccessView, PermissionView } from "../api.ts";
-import { useCall } from "./client.tsx";
 import { keyText } from "./format.tsx";
-import { Await, Card, Empty, Table, type ViewProps } from "./parts.tsx";
-import { Link, urlOf } from "./router.tsx";
+import { Await, useCall } from "./loading.tsx";
+import { Card, Empty, Table, type ViewProps } from "./parts.tsx";
+import { countOf, Link, urlOf } from "./router.tsx";
 
 export function Access({ params }: ViewProps) {
-  const page = Number(params.page ?? 0);
+  const page = countOf(params.page);
   return (
-    <Await loaded={useCall("access", { page })}>
+    <Await loaded={useCall("access", { page }, { everyMs: 5_000, isCostly: true })}>
       {({ isEnabled, hasMore, users, roles }) => (
         <>
           {!isEnabled && (

@@ -1,17 +1,17 @@
 /** The cluster view: health, what to do about it, members and charts. */
-import { useState } from "preact/hooks";
 import { humanBytes } from "#base/human-bytes";
 import { PRIORITY_DEFAULT } from "#base/limits";
 import type { ClusterView, MemberView } from "../api.ts";
 import { Chart } from "./chart.tsx";
-import { call, useCall } from "./client.tsx";
 import { durationText, numberText } from "./format.tsx";
 import { Incident, Role, Zones } from "./incident.tsx";
-import { Await, Badge, Card, Confirm, Table, type Tone, type ViewProps } from "./parts.tsx";
+import { Await, useCall } from "./loading.tsx";
+import { Badge, Card, Table, type Tone, type ViewProps } from "./parts.tsx";
+import { changeOf, Confirm, openDialog } from "./writing.tsx";
 
 const CERTIFICATE_WARNING_SECONDS = 30 * 86_400;
 
-export function Cluster({ allowsWrites }: ViewProps) {
+export function Cluster({ allowsWrites, identity }: ViewProps) {
   const loaded = useCall("cluster", {}, { everyMs: 2_000 });
   return (
     <Await loaded={loaded}>
@@ -30,7 +30,10 @@ export function Cluster({ allowsWrites }: ViewProps) {
             <Incident incident={incident} />
           ))}
           <Figures cluster={cluster} />
-          <Members members={cluster.members} allowsWrites={allowsWrites} />
+          <Members
+            members={cluster.members}
+            mayMoveLeader={allowsWrites && identity?.isRoot === true}
+          />
           <Chart
             title="Request latency, p99 in ms"
             samples={cluster.samples}
@@ -101,9 +104,8 @@ function Figures({ cluster }: { cluster: ClusterView }) {
   );
 }
 
-function Members(props: { members: readonly MemberView[]; allowsWrites: boolean }) {
-  const { members, allowsWrites } = props;
-  const [target, setTarget] = useState<MemberView>();
+function Members(props: { members: readonly MemberView[]; mayMoveLeader: boolean }) {
+  const { members, mayMoveLeader } = props;
   const hasZones = members.some(({ zone }) => zone !== undefined);
   const hasPriorities = members.some(
     ({ leaderPriority = PRIORITY_DEFAULT }) => leaderPriority !== PRIORITY_DEFAULT,
@@ -134,10 +136,14 @@ function Members(props: { members: readonly MemberView[]; allowsWrites: boolean 
       ...(hasZones ? [member.zone] : []),
       ...(hasPeers ? [member.roundTrips.toSorted().join(", ") || undefined] : []),
       <Size member={member} />,
-      ...(allowsWrites
+      ...(mayMoveLeader
         ? [
             member.role === "follower" && (
-              <button type="button" class="small" onClick={() => setTarget(member)}>
+              <button
+                type="button"
+                class="small"
+                onClick={() => openDialog(<MoveLeaderDialog {...{ member, hasPriorities }} />)}
+              >
                 Make leader
               </button>
             ),
@@ -146,24 +152,27 @@ function Members(props: { members: readonly MemberView[]; allowsWrites: boolean 
     ]);
   return (
     <Card title="Members">
-      <Table label="Members" head={allowsWrites ? [...head, "Actions"] : head} rows={rows} />
-      {target && (
-        <Confirm
-          title={`Make ${target.name} the leader?`}
-          verb="Move leader"
-          action={() => call("moveLeader", { id: target.id })}
-          onClose={() => setTarget(undefined)}
-        >
-          <p>Writes pause briefly while leadership is transferred.</p>
-          {hasPriorities && (
-            <p>
-              Leader priorities then have no effect until the next election, or until{" "}
-              <code>holdfast ctl member priority --release</code>.
-            </p>
-          )}
-        </Confirm>
-      )}
+      <Table label="Members" head={mayMoveLeader ? [...head, "Actions"] : head} rows={rows} />
     </Card>
+  );
+}
+
+function MoveLeaderDialog(props: { member: MemberView; hasPriorities: boolean }) {
+  const { id, name } = props.member;
+  return (
+    <Confirm
+      title={`Make ${name} the leader?`}
+      verb="Move leader"
+      action={changeOf("moveLeader", { id }, () => `${name} became the leader.`)}
+    >
+      <p>Writes pause briefly while leadership is transferred.</p>
+      {props.hasPriorities && (
+        <p>
+          Leader priorities then have no effect until the next election, or until{" "}
+          <code>holdfast ctl member priority --release</code>.
+        </p>
+      )}
+    </Confirm>
   );
 }
 

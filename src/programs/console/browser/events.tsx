@@ -1,8 +1,8 @@
 /** The events view: elections, membership changes, alarms and repairs, newest first. */
 import type { TimelineEvent } from "../api.ts";
-import { useCall } from "./client.tsx";
 import { timeText } from "./format.tsx";
-import { Await, Badge, Empty, Prose, type Tone } from "./parts.tsx";
+import { Await, useCall } from "./loading.tsx";
+import { Badge, Empty, Prose, type Tone } from "./parts.tsx";
 
 const TONES: Readonly<Record<TimelineEvent["kind"], Tone>> = {
   election: "accent",
@@ -19,8 +19,8 @@ export function Events() {
       {({ sinceMs, events }) => (
         <>
           <p class="muted">
-            Elections, membership changes and alarms observed since {timeText(sinceMs)}, and the
-            repairs and fleet decisions that members have recorded.
+            Outages, elections, membership changes and alarms observed since {timeText(sinceMs)},
+            and the repairs and fleet decisions that members have recorded.
           </p>
           <section class="card">
             {events.length === 0 && (

@@ -56,6 +56,10 @@ export function durationText(seconds: number): string {
   return `${Math.round(seconds / 86_400)} days`;
 }
 
+export function clockText(timeMs: number): string {
+  return new Date(timeMs).toLocaleTimeString(undefined, { timeStyle: "medium" });
+}
+
 export function timeText(time: number | string): string {
   return new Date(time).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
 }

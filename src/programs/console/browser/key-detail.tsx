@@ -2,19 +2,21 @@
 import { useState } from "preact/hooks";
 import { humanBytes } from "#base/human-bytes";
 import type { Key, KeyVersion, KeyView } from "../api.ts";
-import { useCall } from "./client.tsx";
 import { Diff } from "./diff.tsx";
-import { DeleteDialog, EditDialog, RevertDialog } from "./edit.tsx";
+import { DeleteKeyDialog, EditDialog, RevertDialog } from "./edit.tsx";
 import { directoryOf, keyText } from "./format.tsx";
-import { Await, Card, Empty } from "./parts.tsx";
+import { Await, CutShort, useCall } from "./loading.tsx";
+import { Card, Empty } from "./parts.tsx";
 import { Link, type Params, urlOf } from "./router.tsx";
 import { UndoDialog } from "./undo.tsx";
+import { openDialog } from "./writing.tsx";
 
 const FORMAT_NAMES = { text: "Text", json: "JSON", yaml: "YAML", protobuf: "Protobuf", hex: "Hex" };
 
 interface DetailProps {
   readonly path: Key;
-  readonly prefix: Key;
+  /** The parameters of the list beside the key, which links must keep. */
+  readonly place: Params;
   readonly revision: number;
   readonly format: string;
   readonly tick: number;
@@ -23,16 +25,20 @@ interface DetailProps {
 
 type UrlWith = (changed: Params) => string;
 
-export function KeyDetail({ path, prefix, revision, format, tick, allowsWrites }: DetailProps) {
+export function KeyDetail({ path, place, revision, format, tick, allowsWrites }: DetailProps) {
   const [reveal, setReveal] = useState(false);
-  const [dialog, setDialog] = useState<"edit" | "delete" | KeyVersion>();
-  const [undoTo, setUndoTo] = useState<number>();
   const directory = directoryOf(path);
   const loaded = useCall("key", { key: path, revision, format, reveal }, { tick });
   const { versions: [shown] = [], editable, isSecret } = loaded.data ?? {};
   const urlWith: UrlWith = (changed) =>
-    urlOf("/keys", { prefix, key: path, rev: revision, format, ...changed });
-  const common = { path, onClose: () => setDialog(undefined) };
+    urlOf("/keys", { ...place, key: path, rev: revision, format, ...changed });
+  const modRevision = shown?.modRevision ?? 0;
+  const edit = (text: string) =>
+    openDialog(<EditDialog {...{ path, reveal }} current={{ text, modRevision }} />);
+  const revert = (to: KeyVersion) =>
+    openDialog(<RevertDialog {...{ path, to, reveal }} format={loaded.data?.format ?? ""} />);
+  const undo = (toRevision: number) =>
+    openDialog(<UndoDialog prefix={directory} toRevision={toRevision} />);
   const mayWrite = allowsWrites && revision === 0 && shown !== undefined;
   const button = (label: string, onClick: () => void) => (
     <button key={label} type="button" class="small" onClick={onClick}>
@@ -41,43 +47,42 @@ export function KeyDetail({ path, prefix, revision, format, tick, allowsWrites }
   );
   const tools = [
     isSecret && button(reveal ? "Hide" : "Reveal", () => setReveal(!reveal)),
-    mayWrite && editable !== undefined && button("Edit", () => setDialog("edit")),
-    mayWrite && button("Delete", () => setDialog("delete")),
+    mayWrite && editable !== undefined && button("Edit", () => edit(editable)),
+    mayWrite &&
+      button("Delete", () => openDialog(<DeleteKeyDialog {...{ path, modRevision, reveal }} />)),
   ];
-  const modRevision = shown?.modRevision ?? 0;
   return (
     <div class="stack detail">
       <Card title={keyText(path)} tools={tools}>
-        <Await loaded={loaded}>{(view) => <Value view={view} urlWith={urlWith} />}</Await>
+        <Await loaded={loaded}>
+          {(view) => <Value path={path} view={view} urlWith={urlWith} />}
+        </Await>
       </Card>
       {loaded.data && shown && (
         <History
           view={loaded.data}
+          isStale={loaded.staleSinceMs !== undefined}
           urlWith={urlWith}
-          onRevert={allowsWrites ? setDialog : undefined}
-          onUndo={allowsWrites && directory !== "" ? setUndoTo : undefined}
+          onRevert={allowsWrites ? revert : undefined}
+          onUndo={allowsWrites && directory !== "" ? undo : undefined}
         />
-      )}
-      {dialog === "edit" && (
-        <EditDialog {...common} current={{ text: editable ?? "", modRevision }} />
-      )}
-      {dialog === "delete" && <DeleteDialog {...common} modRevision={modRevision} />}
-      {typeof dialog === "object" && (
-        <RevertDialog {...common} to={dialog} reveal={reveal} format={loaded.data?.format ?? ""} />
-      )}
-      {undoTo !== undefined && (
-        <UndoDialog prefix={directory} toRevision={undoTo} onClose={() => setUndoTo(undefined)} />
       )}
     </div>
   );
 }
 
-function Value({ view, urlWith }: { view: KeyView; urlWith: UrlWith }) {
+function Value({ path, view, urlWith }: { path: Key; view: KeyView; urlWith: UrlWith }) {
   const [shown] = view.versions;
   if (shown === undefined) {
-    const text =
-      "It does not exist at this revision. If it was deleted, enter an earlier revision.";
-    return <Empty title="No such key" text={text} />;
+    return (
+      <div class="empty">
+        <strong>No such key</strong>
+        <p>
+          It does not exist at this revision.{" "}
+          <Link to={urlOf("/changes", { prefix: path })}>See whether it was deleted</Link>
+        </p>
+      </div>
+    );
   }
   return (
     <div class="body stack">
@@ -110,6 +115,7 @@ function Value({ view, urlWith }: { view: KeyView; urlWith: UrlWith }) {
 
 function History(props: {
   view: KeyView;
+  isStale: boolean;
   urlWith: UrlWith;
   onRevert: ((to: KeyVersion) => void) | undefined;
   /** Puts the key's whole directory back to a revision. */
@@ -123,7 +129,7 @@ function History(props: {
   } = props;
   return (
     <Card title="History">
-      <ol class="history">
+      <ol class={props.isStale ? "history stale" : "history"}>
         {versions.map((one, at) => {
           const before = one.version === 1 ? "" : versions[at + 1]?.text;
           const url = urlWith({ rev: one.modRevision });
@@ -156,10 +162,16 @@ function History(props: {
             </li>
           );
         })}
-        {end === "compacted" && <li class="muted">Earlier versions have been compacted.</li>}
+        {end === "compacted" && (
+          <li>
+            <CutShort>Earlier versions have been compacted.</CutShort>
+          </li>
+        )}
         {end === "more" && (
           <li>
-            <Link to={urlWith({ rev: versions.at(-1)?.modRevision })}>Show earlier versions</Link>
+            <CutShort>
+              <Link to={urlWith({ rev: versions.at(-1)?.modRevision })}>Show earlier versions</Link>
+            </CutShort>
           </li>
         )}
       </ol>

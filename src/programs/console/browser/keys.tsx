@@ -1,32 +1,30 @@
 /** The keys view: search, the tree, and the selected key. */
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 import type { Key } from "../api.ts";
-import { useCall, useChanges } from "./client.tsx";
-import { DeleteDialog, EditDialog } from "./edit.tsx";
-import { keyOf, keyText, plural } from "./format.tsx";
+import { DeletePrefixDialog, EditDialog } from "./edit.tsx";
+import { directoryOf, keyOf, keyText, plural } from "./format.tsx";
 import { KeyDetail } from "./key-detail.tsx";
 import { KeyList } from "./key-list.tsx";
 import { KeyMatches } from "./key-matches.tsx";
+import { useCall, useChanges } from "./loading.tsx";
 import { Empty, Form, type ViewProps } from "./parts.tsx";
-import { Link, navigate, urlOf } from "./router.tsx";
+import { countOf, Link, navigate, urlOf } from "./router.tsx";
 import { UndoDialog } from "./undo.tsx";
+import { openDialog } from "./writing.tsx";
 
 export function Keys({ params, allowsWrites }: ViewProps) {
-  const { prefix = "", contains = "", from = "", key, format = "" } = params;
-  const revision = Number(params.rev ?? 0);
+  const { contains = "", key, format = "" } = params;
+  // A link that names only a key opens its directory.
+  const { prefix = contains === "" ? directoryOf(key ?? "") : "" } = params;
+  const [revision, limit] = [countOf(params.rev), countOf(params.limit)];
   const isWatched = key === undefined || key.startsWith(prefix);
   const tick = useChanges(revision === 0 ? (isWatched ? prefix : "") : undefined);
-  const total = useCall("count", { prefixes: [prefix], revision }, { tick }).data?.counts[0];
-  const [dialog, setDialog] = useState<"new" | "delete" | "undo">();
-  const close = () => setDialog(undefined);
+  const counted = useCall("count", { prefixes: [prefix], revision }, { tick });
   const tree = useRef<HTMLElement>(null);
   useEffect(() => {
     // Entering a directory removes the link that had the keyboard focus, so focus the tree instead.
     if (document.activeElement === document.body && prefix !== "") tree.current?.focus();
   }, [prefix]);
-  // Beside a list of matches, an action on the prefix would seem to apply only to them.
-  const isWholePrefix = prefix !== "" && contains === "";
-  const mayWrite = allowsWrites && revision === 0;
   return (
     <>
       <div class="toolbar">
@@ -35,38 +33,32 @@ export function Keys({ params, allowsWrites }: ViewProps) {
           {...{ prefix, contains, revision }}
           selected={key}
         />
-        {mayWrite && (
-          <button type="button" onClick={() => setDialog("new")}>
-            New key
-          </button>
-        )}
-        {mayWrite && isWholePrefix && (
-          <button type="button" onClick={() => setDialog("delete")}>
-            Delete prefix
-          </button>
-        )}
-        {allowsWrites && revision !== 0 && isWholePrefix && (
-          <button type="button" onClick={() => setDialog("undo")}>
-            Undo to this revision
-          </button>
-        )}
+        {allowsWrites && <Actions {...{ prefix, contains, revision }} />}
       </div>
+      {revision === 0 && params.rev !== undefined && (
+        <p class="notice warning">The link's revision is not valid, so this is the latest.</p>
+      )}
       {revision !== 0 && (
         <p class="notice warning">
           Showing the store as of revision {revision}.{" "}
-          <Link to={urlOf("/keys", { prefix, key })}>Show the latest</Link>
+          <Link to={urlOf("/keys", { prefix, contains, key })}>Show the latest</Link>
         </p>
       )}
       <div class={key === undefined ? "browser" : "browser has-key"}>
         <section class="card" ref={tree} tabIndex={-1}>
           <header>
             <Crumbs path="/keys" prefix={prefix} revision={revision} />
-            {total !== undefined && <span class="muted">{plural(total, "key")}</span>}
+            {counted.data && (
+              <span class="muted">
+                {plural(counted.data.counts[0] ?? 0, "key")} at revision {counted.data.revision}
+              </span>
+            )}
+            <Link to={urlOf("/changes", { prefix })}>Recent changes</Link>
           </header>
           {contains === "" ? (
             <KeyList key={`${revision} ${prefix}`} {...{ prefix, revision, tick }} selected={key} />
           ) : (
-            <KeyMatches {...{ prefix, contains, from, revision }} selected={key} />
+            <KeyMatches {...{ prefix, contains, limit, revision, tick }} selected={key} />
           )}
         </section>
         {key === undefined ? (
@@ -74,12 +66,41 @@ export function Keys({ params, allowsWrites }: ViewProps) {
             <Empty title="No key selected" text="Select a key to see its value and history." />
           </div>
         ) : (
-          <KeyDetail key={key} path={key} {...{ prefix, revision, format, tick, allowsWrites }} />
+          <KeyDetail
+            key={key}
+            path={key}
+            place={{ prefix, contains, limit }}
+            {...{ revision, format, tick, allowsWrites }}
+          />
         )}
       </div>
-      {dialog === "new" && <EditDialog path={prefix} onClose={close} />}
-      {dialog === "delete" && <DeleteDialog path={prefix} onClose={close} />}
-      {dialog === "undo" && <UndoDialog prefix={prefix} toRevision={revision} onClose={close} />}
+    </>
+  );
+}
+
+function Actions({ prefix, contains, revision }: { prefix: Key; contains: Key; revision: number }) {
+  // Beside a list of matches, an action on the prefix would seem to apply only to them.
+  const isWholePrefix = prefix !== "" && contains === "";
+  return (
+    <>
+      {revision === 0 && (
+        <button type="button" onClick={() => openDialog(<EditDialog path={prefix} />)}>
+          New key
+        </button>
+      )}
+      {revision === 0 && isWholePrefix && (
+        <button type="button" onClick={() => openDialog(<DeletePrefixDialog prefix={prefix} />)}>
+          Delete prefix
+        </button>
+      )}
+      {revision !== 0 && isWholePrefix && (
+        <button
+          type="button"
+          onClick={() => openDialog(<UndoDialog prefix={prefix} toRevision={revision} />)}
+        >
+          Undo to this revision
+        </button>
+      )}
     </>
   );
 }
@@ -92,7 +113,7 @@ function Search(props: {
 }) {
   const search = (field: (name: string) => string) => {
     const prefix = keyOf(field("prefix"));
-    const key = props.selected?.startsWith(prefix) ? props.selected : undefined;
+    const key = prefix !== "" && props.selected?.startsWith(prefix) ? props.selected : undefined;
     navigate(
       urlOf("/keys", { prefix, contains: keyOf(field("contains")), key, rev: field("rev") }),
     );

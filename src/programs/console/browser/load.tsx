@@ -1,9 +1,9 @@
 /** Which clients and prefixes load the cluster, now or in the last hour. */
 import type { ComponentChildren } from "preact";
 import type { LoadView } from "../api.ts";
-import { useCall } from "./client.tsx";
 import { keyOf } from "./format.tsx";
-import { Await, Empty, Table, type ViewProps } from "./parts.tsx";
+import { Await, CutShort, useCall } from "./loading.tsx";
+import { Empty, Table, type ViewProps } from "./parts.tsx";
 import { Link, urlOf } from "./router.tsx";
 
 const GROUPINGS = { client: "By client", prefix: "By prefix" };
@@ -42,8 +42,8 @@ export function Load({ params: { by = "client", seconds = "5", sort = "time" } }
   return (
     <>
       <p class="muted">
-        Averages over all members. Time runs from a request's arrival to its response, and includes
-        its wait in the queue. Choose a column to sort by it.
+        Rates are summed over all members. Time runs from a request's arrival to its response, and
+        includes its wait in the queue. Choose a column to sort by it.
       </p>
       <section class="card">
         <header>
@@ -54,8 +54,7 @@ export function Load({ params: { by = "client", seconds = "5", sort = "time" } }
           {(load) => (
             <>
               {load.members.map(
-                ({ name, problem }) =>
-                  problem && <p class="notice warning">{`${name}: ${problem}`}</p>,
+                ({ name, problem }) => problem && <CutShort>{`${name}: ${problem}`}</CutShort>,
               )}
               {load.rows.length === 0 ? (
                 <Empty title="No load" text="No member has counted a request in this period." />

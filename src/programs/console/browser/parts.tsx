@@ -1,13 +1,14 @@
 /** The building blocks of the views. */
-import type { ComponentChildren, VNode } from "preact";
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { Failure } from "../api.ts";
-import type { Loaded } from "./client.tsx";
-import type { PageRoute } from "./router.tsx";
+import type { ComponentChildren } from "preact";
+import type { Failure, IdentityView, Key } from "../api.ts";
+import { keyOf, keyText } from "./format.tsx";
+import { navigate, type PageRoute, urlOf } from "./router.tsx";
 
 export interface ViewProps {
   readonly params: PageRoute["params"];
   readonly allowsWrites: boolean;
+  /** Undefined until it is known. */
+  readonly identity: IdentityView | undefined;
 }
 
 interface Parent {
@@ -22,7 +23,9 @@ const TITLES: Readonly<Record<Failure["kind"], string>> = {
   compacted: "Revision compacted",
   conflict: "Conflict",
   invalid: "Invalid request",
+  refused: "Refused",
   unavailable: "Unavailable",
+  unknown: "Outcome unknown",
 };
 
 /** Renders text, with the parts between backticks as code. */
@@ -42,21 +45,9 @@ export function Problem({ error }: { error: Failure | undefined }) {
   );
 }
 
-/** Renders a call's data or its error. If a refresh failed, shows the error above the old data. */
-export function Await<Data>(props: { loaded: Loaded<Data>; children: (data: Data) => VNode }) {
-  const { data, error } = props.loaded;
-  return (
-    <>
-      <Problem error={error} />
-      {data !== undefined && (
-        <div class={error ? "stack stale" : "stack"}>
-          {error && <p class="muted">The data below is out of date.</p>}
-          {props.children(data)}
-        </div>
-      )}
-      {data === undefined && error === undefined && <p class="empty">Loading…</p>}
-    </>
-  );
+/** The start of a value. The server sends none for a secret. */
+export function Excerpt({ text }: { text: string | undefined }) {
+  return <span class="mono muted">{text ?? "•••••••• (looks like a secret)"}</span>;
 }
 
 export function Empty({ title, text }: { title: string; text: string }) {
@@ -135,54 +126,29 @@ export function Form(
   );
 }
 
-interface ConfirmProps extends Parent {
-  readonly title: string;
-  readonly verb: string;
-  readonly isDangerous?: boolean;
-  /** Whether the change has already been made, which leaves nothing to cancel. */
-  readonly isDone?: boolean;
-  /** What the button does; undefined disables it. The dialog stays open if the result is false. */
-  readonly action: (() => Promise<unknown>) | undefined;
-  readonly onClose: () => void;
-}
-
-/** A modal dialog that confirms and makes a change. If that fails, it stays open with the error. */
-export function Confirm(props: ConfirmProps) {
-  const { title, verb, isDangerous, isDone, action, onClose, children } = props;
-  const dialog = useRef<HTMLDialogElement>(null);
-  const [error, setError] = useState<Failure>();
-  const [isBusy, setBusy] = useState(false);
-  useLayoutEffect(() => dialog.current?.showModal(), []);
-  const close = () => dialog.current?.close();
-  const perform = () => {
-    setBusy(true);
-    setError(undefined);
-    void action?.()
-      .then((result) => result !== false && close(), setError)
-      .finally(() => setBusy(false));
-  };
+export function PrefixForm(props: {
+  path: string;
+  label: string;
+  prefix: Key;
+  placeholder?: string;
+}) {
+  const { path, label, prefix, placeholder = "default" } = props;
   return (
-    <dialog ref={dialog} aria-label={title} onClose={onClose}>
-      <div class="stack">
-        <h2>{title}</h2>
-        {children}
-        <Problem error={error} />
-        <footer>
-          {!isDone && (
-            <button type="button" onClick={close}>
-              Cancel
-            </button>
-          )}
-          <button
-            type="button"
-            class={isDangerous ? "danger" : "primary"}
-            disabled={isBusy || action === undefined}
-            onClick={perform}
-          >
-            {verb}
-          </button>
-        </footer>
-      </div>
-    </dialog>
+    <Form
+      key={prefix}
+      class="toolbar"
+      onSubmit={(field) => navigate(urlOf(path, { prefix: keyOf(field("prefix")) }))}
+    >
+      <label class="grow">
+        {label}
+        <input
+          name="prefix"
+          defaultValue={keyText(prefix)}
+          placeholder={placeholder}
+          spellcheck={false}
+        />
+      </label>
+      <button type="submit">Show</button>
+    </Form>
   );
 }

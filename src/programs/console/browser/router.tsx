@@ -25,6 +25,11 @@ function currentRoute(): PageRoute {
   return { path: location.pathname, params: Object.fromEntries(pairs) };
 }
 
+/** A parameter as a whole number. It is 0 if it is missing or anything else. */
+export function countOf(param: string | undefined): number {
+  return /^\d{1,15}$/.test(param ?? "") ? Number(param) : 0;
+}
+
 export function navigate(url: string): void {
   history.pushState(null, "", url);
   dispatchEvent(new PopStateEvent("popstate"));

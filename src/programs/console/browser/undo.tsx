@@ -1,51 +1,48 @@
-/**
- * The dialog that restores the keys under a prefix to an earlier revision. It shows a preview
- * first, and the result afterward.
- */
+/** The dialog that previews and makes an undo: of all changes since a revision, or of only one. */
 import { useState } from "preact/hooks";
-import type { Key, UndoView } from "../api.ts";
-import { call, useCall } from "./client.tsx";
+import type { Attempt, UndoRequest, UndoView } from "../api.ts";
 import { keyText, numberText, plural } from "./format.tsx";
-import { Await, Badge, Confirm, Table } from "./parts.tsx";
+import { Await, CutShort, useCall } from "./loading.tsx";
+import { Badge, Table } from "./parts.tsx";
+import { changeOf, Confirm, UNDO_TIMEOUT_MS } from "./writing.tsx";
 
 const TONES = { create: "good", change: "accent", delete: "error", skip: "plain" } as const;
 
-export function UndoDialog(props: { prefix: Key; toRevision: number; onClose: () => void }) {
-  const { prefix, toRevision, onClose } = props;
+export function UndoDialog(target: Omit<UndoRequest, "isOnlyDeleted">) {
+  const { prefix, toRevision, firstKey } = target;
   const [isOnlyDeleted, setOnlyDeleted] = useState(false);
-  const [result, setResult] = useState<UndoView>();
-  const request = { prefix, toRevision, isOnlyDeleted };
-  const loaded = useCall("undoPreview", request);
+  const [snapshot, setSnapshot] = useState(0);
+  const request = { ...target, isOnlyDeleted };
+  const loaded = useCall("undoPreview", request, { snapshot, timeoutMs: UNDO_TIMEOUT_MS });
   const preview = loaded.data;
   const changes = preview === undefined ? 0 : changesOf(preview);
-  const undo = async ({ revision, history }: UndoView) => {
-    setResult(await call("undo", { ...request, keepAfter: revision, history }));
-    return false;
-  };
-  const title = `${keyText(prefix)} to revision ${toRevision}`;
-  if (result !== undefined) {
-    return (
-      <Confirm
-        title={`Undid ${title}`}
-        verb="Close"
-        action={async () => true}
-        isDone
-        onClose={onClose}
-      >
-        <Steps view={result} words={["created", "changed", "deleted"]} />
-        {changesOf(result) > 0 && (
-          <p class="muted">To revert this, undo the prefix to revision {result.revision}.</p>
-        )}
-      </Confirm>
-    );
-  }
+  const subject =
+    firstKey === undefined
+      ? `${keyText(prefix)} to revision ${toRevision}`
+      : `revision ${toRevision + 1}`;
+  const done = (view: UndoView, attempt: Attempt) => (
+    <div class="undo">
+      Undid {subject}: {/* A later attempt counts only what the first one has left. */}
+      {attempt === "first"
+        ? countsText(view, ["created", "changed", "deleted"])
+        : `${numberText(view.counts.skip)} skipped.`}
+      {view.counts.skip > 0 && (
+        <Steps
+          steps={view.steps.filter(({ action }) => action === "skip")}
+          total={view.counts.skip}
+        />
+      )}
+    </div>
+  );
+  const undo = ({ revision: keepAfter, history }: UndoView) =>
+    changeOf("undo", { ...request, keepAfter, history }, done);
   return (
     <Confirm
-      title={`Undo ${title}?`}
-      verb={`Undo ${plural(changes, "key")}`}
+      title={`Undo ${subject}?`}
+      verb={preview ? `Undo ${plural(changes, "key")}` : "Undo"}
       isDangerous
-      action={preview === undefined || changes === 0 ? undefined : () => undo(preview)}
-      onClose={onClose}
+      action={preview === undefined || changes === 0 ? undefined : undo(preview)}
+      onConflict={() => setSnapshot(snapshot + 1)}
     >
       <label class="check">
         <input
@@ -56,11 +53,16 @@ export function UndoDialog(props: { prefix: Key; toRevision: number; onClose: ()
         Only bring back deleted keys
       </label>
       <Await loaded={loaded}>
-        {(view) => <Steps view={view} words={["to create", "to change", "to delete"]} />}
+        {(view) => (
+          <div class="stack undo">
+            <p>{countsText(view, ["to create", "to change", "to delete"])}</p>
+            <Steps steps={view.steps} total={changes + view.counts.skip} />
+          </div>
+        )}
       </Await>
       <p class="muted">
-        Keys that are written after this preview are kept. For keys with a lease, or a compacted
-        revision, use <code>holdfast ctl undo</code>.
+        Keys that are written after this {firstKey === undefined ? "preview" : "revision"} are kept.
+        For keys with a lease, or a compacted revision, use <code>holdfast ctl undo</code>.
       </p>
     </Confirm>
   );
@@ -70,24 +72,25 @@ function changesOf({ counts }: UndoView): number {
   return counts.create + counts.change + counts.delete;
 }
 
-function Steps({ view, words }: { view: UndoView; words: [string, string, string] }) {
-  const { counts, steps } = view;
-  const unlisted = changesOf(view) + counts.skip - steps.length;
+function countsText({ counts }: UndoView, words: [string, string, string]): string {
+  const numbers = [counts.create, counts.change, counts.delete, counts.skip].map(numberText);
+  return `${[...words, "skipped"].map((word, at) => `${numbers[at]} ${word}`).join(", ")}.`;
+}
+
+function Steps({ steps, total }: { steps: UndoView["steps"]; total: number }) {
   const rows = steps.map(({ action, key, reason }) => [
     <Badge tone={TONES[action]}>{action}</Badge>,
-    <>
+    <span class="wrap">
       <code>{keyText(key)}</code>
       {reason && <span class="muted"> ({reason})</span>}
-    </>,
+    </span>,
   ]);
   return (
-    <div class="stack undo">
-      <p>
-        {numberText(counts.create)} {words[0]}, {numberText(counts.change)} {words[1]},{" "}
-        {numberText(counts.delete)} {words[2]}, {numberText(counts.skip)} skipped.
-      </p>
+    <>
       {rows.length > 0 && <Table label="Keys" head={["Action", "Key"]} rows={rows} />}
-      {unlisted > 0 && <p class="muted">And {numberText(unlisted)} more.</p>}
-    </div>
+      {total > rows.length && (
+        <CutShort>{numberText(total - rows.length)} more are not listed.</CutShort>
+      )}
+    </>
   );
 }

@@ -1,127 +1,132 @@
 /** The usage view: how much space each prefix takes, and how often its keys are written. */
-import { useEffect, useState } from "preact/hooks";
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
 import { humanBytes } from "#base/human-bytes";
-import type { Key, PrefixUsage } from "../api.ts";
-import { type CallError, call, type Loaded } from "./client.tsx";
+import type { Key, PrefixUsage, ResponseOf } from "../api.ts";
 import { keyText, numberText, plural } from "./format.tsx";
 import { Crumbs } from "./keys.tsx";
-import { Await, Empty, Table, type ViewProps } from "./parts.tsx";
+import { Await, CutShort, useLoad } from "./loading.tsx";
+import { Empty, PrefixForm, Table, type ViewProps } from "./parts.tsx";
 import { Link, urlOf } from "./router.tsx";
 
-const TOP_GROUPS = 25;
+const ROWS_MAX = 50;
+const ZERO = { keys: 0, bytes: 0, writes: 0 };
 
-interface Scan {
-  readonly groups: readonly PrefixUsage[];
-  readonly remaining: number;
-  readonly revision: number;
+type Scan = ResponseOf<"usage">;
+type Totals = Scan["total"];
+type Sort = "bytes" | "writes";
+
+function sum(a: Totals, b: Totals, sign = 1): Totals {
+  const of = (field: keyof Totals) => a[field] + sign * b[field];
+  return { keys: of("keys"), bytes: of("bytes"), writes: of("writes") };
 }
 
-/**
- * Adds the latest scan results, `more`, to the per-directory totals in `known`. Keeps only the
- * largest totals, plus two that may still grow: the total of the keys directly under `prefix`, and
- * the total of the directory that the scan has reached.
- */
-function merge(prefix: Key, known: readonly PrefixUsage[], more: readonly PrefixUsage[]) {
-  const sums = new Map(known.map((group) => [group.prefix, group]));
-  for (const group of more) {
-    const { keys = 0, bytes = 0, writes = 0 } = sums.get(group.prefix) ?? {};
-    const sum = {
-      keys: keys + group.keys,
-      bytes: bytes + group.bytes,
-      writes: writes + group.writes,
-    };
-    sums.set(group.prefix, { ...group, ...sum });
+function largest(groups: readonly PrefixUsage[], sort: Sort): PrefixUsage[] {
+  return groups.toSorted((a, b) => b[sort] - a[sort]).slice(0, ROWS_MAX);
+}
+
+/** Adds a step to a scan. Keeps the largest groups, and at the end the one that may still grow. */
+function merge(scan: Scan, step: Scan, sort: Sort): Scan {
+  const all = [...scan.groups];
+  for (const group of step.groups) {
+    const open = all.at(-1)?.prefix === group.prefix ? all.pop() : undefined;
+    all.push({ ...group, ...sum(group, open ?? ZERO) });
   }
-  const all = [...sums.values()];
-  const top = (by: "bytes" | "writes") =>
-    all.toSorted((a, b) => b[by] - a[by]).slice(0, TOP_GROUPS);
-  const last = more.findLast((group) => group.prefix !== prefix)?.prefix;
-  const open = all.filter((group) => group.prefix === prefix || group.prefix === last);
-  return [...new Set([...top("bytes"), ...top("writes"), ...open])];
+  const groups = [...largest(all.slice(0, -1), sort), ...all.slice(-1)];
+  return { ...step, groups, total: sum(scan.total, step.total) };
 }
 
-function useScan(prefix: Key): Loaded<Scan> {
-  const [loaded, setLoaded] = useState<Loaded<Scan>>({});
-  useEffect(() => {
-    const stop = new AbortController();
-    const run = async () => {
-      let scan: Scan = { groups: [], remaining: 0, revision: 0 };
-      for (let from: Key | undefined = ""; from !== undefined;) {
-        const request: { prefix: Key; from: Key; revision: number } = {
-          prefix,
-          from,
-          revision: scan.revision,
-        };
-        const step = await call("usage", request, stop.signal);
-        scan = { ...step, groups: merge(prefix, scan.groups, step.groups) };
-        setLoaded({ data: scan });
-        from = step.next;
+export function Usage({ params }: ViewProps) {
+  const { prefix = "" } = params;
+  const sort = params.sort === "writes" ? "writes" : "bytes";
+  const [snapshot, setSnapshot] = useState(0);
+  const loaded = useLoad<Scan>(
+    [prefix, sort],
+    async (ask, show) => {
+      let scan: Scan = { groups: [], total: ZERO, next: "", revision: 0, remaining: 0 };
+      while (scan.next !== undefined) {
+        const position = { from: scan.next, revision: scan.revision };
+        scan = merge(
+          scan,
+          await ask("usage", { prefix, sort, limit: ROWS_MAX, ...position }),
+          sort,
+        );
+        show(scan);
       }
-    };
-    setLoaded({});
-    run().catch((error: CallError) => stop.signal.aborted || setLoaded({ error }));
-    return () => stop.abort();
-  }, [prefix]);
-  return loaded;
-}
-
-export function Usage({ params: { prefix = "" } }: ViewProps) {
-  const loaded = useScan(prefix);
-  const { groups = [], remaining = 0, revision } = loaded.data ?? {};
-  const bar = (group: PrefixUsage, field: "bytes" | "writes") => (
-    <progress
-      value={group[field]}
-      max={Math.max(...groups.map((one) => one[field]))}
-      aria-label={`Share of ${field}`}
-    />
+      return scan;
+    },
+    { snapshot },
   );
-  const rows = groups.map((group) => [
-    group.prefix === prefix ? (
-      <Link to={urlOf("/keys", { prefix })}>Keys at this level</Link>
-    ) : (
-      <Link class="mono" to={urlOf("/usage", { prefix: group.prefix })}>
-        {keyText(group.prefix)}
-      </Link>
-    ),
-    numberText(group.keys),
-    <>
-      {bar(group, "bytes")}
-      {humanBytes(group.bytes)}
-    </>,
-    <>
-      {bar(group, "writes")}
-      {numberText(group.writes)}
-    </>,
-  ]);
   return (
     <>
+      <PrefixForm path="/usage" label="Prefix" prefix={prefix} placeholder="all keys" />
       <p class="muted">
         The size of keys and their current values, and how often they were written since they were
-        created.
+        created. The database also holds their history.
       </p>
       <section class="card">
         <header>
           <Crumbs path="/usage" prefix={prefix} revision={0} />
-          <span class="muted">
-            {remaining > 0
-              ? `Scanning, ${plural(remaining, "key")} to go`
-              : revision && `As of revision ${revision}`}
-          </span>
+          {loaded.data && <span class="muted">As of revision {loaded.data.revision}</span>}
+          <button type="button" class="small" onClick={() => setSnapshot(snapshot + 1)}>
+            Scan again
+          </button>
         </header>
         <Await loaded={loaded}>
-          {() =>
-            rows.length === 0 ? (
-              <Empty title="No keys" text="No key begins with this prefix." />
-            ) : (
-              <Table
-                label="Usage by prefix"
-                head={["Prefix", "Keys", "Size", "Writes"]}
-                rows={rows}
-              />
-            )
-          }
+          {(scan) => (
+            <div>
+              {scan.next !== undefined && (
+                <CutShort>Scanning, {plural(scan.remaining, "key")} to go.</CutShort>
+              )}
+              {scan.total.keys === 0 ? (
+                <Empty title="No keys" text="No key begins with this prefix." />
+              ) : (
+                <Groups {...{ scan, prefix, sort }} />
+              )}
+            </div>
+          )}
         </Await>
       </section>
     </>
+  );
+}
+
+function Groups({ scan, prefix, sort }: { scan: Scan; prefix: Key; sort: Sort }) {
+  const { total } = scan;
+  const groups = largest(scan.groups, sort);
+  const rest = groups.reduce((left, group) => sum(left, group, -1), total);
+  const row = (name: ComponentChildren, { keys, bytes, writes }: Totals) => [
+    name,
+    numberText(keys),
+    <>
+      <progress value={bytes} max={total.bytes} aria-label="Share of bytes" />
+      {humanBytes(bytes)}
+    </>,
+    <>
+      <progress value={writes} max={total.writes} aria-label="Share of writes" />
+      {numberText(writes)}
+    </>,
+  ];
+  const link = ({ prefix: path, isKey }: PrefixUsage) => (
+    <Link
+      class="mono wrap"
+      to={isKey ? urlOf("/keys", { key: path }) : urlOf("/usage", { prefix: path, sort })}
+    >
+      {keyText(path)}
+    </Link>
+  );
+  const column = (title: string, by: Sort) => (
+    <Link to={urlOf("/usage", { prefix, sort: by })}>{by === sort ? `${title} ↓` : title}</Link>
+  );
+  return (
+    <Table
+      label="Usage by prefix"
+      head={["Prefix or key", "Keys", column("Size", "bytes"), column("Writes", "writes")]}
+      rows={[
+        row(<strong>Total</strong>, total),
+        ...groups.map((group) => row(link(group), group)),
+        ...(rest.keys > 0 ? [row(<span class="muted">All others</span>, rest)] : []),
+      ]}
+    />
   );
 }

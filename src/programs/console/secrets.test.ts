@@ -1,0 +1,94 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { isSecret } from "./secrets.ts";
+
+/** A length-delimited protobuf field of under 128 bytes. */
+const field = (number: number, ...parts: string[]): string =>
+  String.fromCharCode(number * 8 + 2, parts.join("").length) + parts.join("");
+const object = (kind: string, ...fields: string[]): string =>
+  `k8s\0${field(1, field(1, "v1"), field(2, kind))}${field(2, ...fields)}`;
+const pair = (name: string): string => field(1, name) + field(2, "hunter2");
+const podWith = (name: string): string => object("Pod", field(2, field(2, field(7, pair(name)))));
+const masks = (key: string, value: string): boolean =>
+  isSecret(Buffer.from(key), Buffer.from(value, "latin1"));
+
+const SECRETS: Readonly<Record<string, string>> = {
+  "a protobuf ConfigMap": object("ConfigMap", field(2, pair("password"))),
+  "a protobuf Secret": object("Secret", field(2, pair("a"))),
+  "a pod's variable": podWith("DB_PASSWORD"),
+  "unknown protobuf": field(1, pair("api_key")),
+  "a variable in JSON": '{"env":[{"value":"x","name":"DB_PASSWORD"}]}',
+  "a variable in YAML": "env:\n- name: SECRET_KEY_BASE\n  value: x",
+  "aligned INI": `password${" ".repeat(60)}= x`,
+  "an XML element": "<db><password>x</password></db>",
+  "an XML element with attributes": '<wsse:Password Type="text">x</wsse:Password>',
+  "XML attributes": '<add key="DbPassword" value="x"/>',
+  JSON: '{"password": "x"}',
+  "JSON in JSON": JSON.stringify({ config: JSON.stringify({ password: "x" }) }),
+  "JSON in JSON in JSON": JSON.stringify([JSON.stringify([JSON.stringify({ token: "x" })])]),
+  "an escaped name": '{"p\\u0061ssword":"x"}',
+  "UTF-16": Buffer.from("password=x", "utf16le").toString("latin1"),
+  PEM: "-----BEGIN EC PRIVATE KEY-----\nAAAA",
+  "PEM in base64": Buffer.from("-----BEGIN RSA PRIVATE KEY-----\nAAAA").toString("base64"),
+  PGP: "-----BEGIN PGP PRIVATE KEY BLOCK-----\nAAAA",
+  age: "AGE-SECRET-KEY-1AAAA",
+  kubeconfig: "users:\n- user:\n    client-key-data: AAAA",
+  "a Secret in YAML": "apiVersion: v1\nkind: Secret\ndata:\n  a: eA==",
+  "a Secret in JSON": '{"kind":"Secret","data":{"a":"eA=="}}',
+  SECRET_KEY: "SECRET_KEY=x",
+  secretKey: '{"secretKey":"x"}',
+  API_KEY: "export API_KEY=x",
+  DB_PASS: "DB_PASS=x",
+  dbPass: "dbPass: x",
+  ODBC: "Server=db;Uid=ann;Pwd=x;",
+  Azure: "AccountName=a;AccountKey=x",
+  passphrase: "passphrase: x",
+  Redis: "port 6379\nrequirepass x\nsave 60 1",
+  netrc: "machine db login ann password x",
+  "a flag": '["mysqld","--db-password","x"]',
+  PHP: "['password' => 'x']",
+  WireGuard: "[Peer]\nPresharedKey = x",
+  Docker: '{"auths":{"r.example":{"auth":"eDp4"}}}',
+  "a header": "Authorization: Basic eDp4",
+  "a URL": "postgres://ann:x@db/shop",
+  "a URL with escaped slashes": '"amqp:\\/\\/ann:x@mq"',
+  "a data source name": "ann:x@tcp(db:3306)/shop",
+  JWT: "eyJhbGciOiJub25lIn0.eyJzdWIiOiJhIn0.",
+  htpasswd: "ann:$2y$05$aaaa",
+  "a GitHub token": `ghp_${"a".repeat(36)}`,
+};
+
+const ORDINARY = [
+  '{"url":"http://db:5432/shop","replicas":3}',
+  '{"author":"ann","passengers":3,"bypass":true,"tokenizer":"words"}',
+  "-----BEGIN CERTIFICATE-----\nAAAA",
+  "-----BEGIN PUBLIC KEY-----\nAAAA",
+  "automountServiceAccountToken: false\nimagePullSecrets: []",
+  podWith("LOG_LEVEL"),
+  object("ConfigMap", field(2, pair("color"))),
+  "",
+];
+
+test("isSecret: common formats under a neutral key → secret", () => {
+  const shown = Object.entries(SECRETS).filter(([, value]) => !masks("config", value));
+  assert.deepEqual(shown, []);
+});
+
+test("isSecret: ordinary values → shown, unless the key's name says otherwise", () => {
+  assert.deepEqual(
+    ORDINARY.filter((value) => masks("app/compass", value)),
+    [],
+  );
+  for (const key of ["/registry/secrets/default/db", "db/pwd", "db/adminPass", "tls/server.key"]) {
+    assert.ok(masks(key, "x"), key);
+  }
+});
+
+test("isSecret: a megabyte that nearly matches → checked in linear time", {
+  timeout: 20_000,
+}, () => {
+  for (const unit of [" ", "\\", "a", "-", ":", "1", "eyJ", "pwd", "name:", "://a", "<"]) {
+    masks("config", `token${unit.repeat(1_000_000 / unit.length)}`);
+  }
+  assert.ok(masks("config", `${"a ".repeat(500_000)}password=x`));
+});
