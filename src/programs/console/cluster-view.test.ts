@@ -90,7 +90,7 @@ test("cluster view: a full store → says that puts are refused, and not that it
   seen.poll.clusterReport.alarms.push({ memberId: "0", alarm: "NOSPACE" });
   const assessment = { ...seen.assessment, leader: "m0", failureTolerance: 2 };
   const { summary } = clusterStateOf({ ...seen, assessment }, undefined);
-  assert.match(summary, /^The store is full: puts are refused.* tolerate 2 member failures/);
+  assert.match(summary, /^The cluster refuses puts .* tolerate 2 member failures/);
 });
 
 test("cluster view: the network is blamed only once the evidence has lasted", () => {

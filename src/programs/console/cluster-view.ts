@@ -110,12 +110,11 @@ function summaryOf(assessment: Assessment, alarms: readonly string[]): string {
   const tolerance =
     failureTolerance === 0 ? "cannot tolerate a member failure" : `can tolerate ${failures}`;
   // An alarm fails the health check of every member, although the cluster serves.
-  if (alarms.includes("NOSPACE")) {
-    const full = "The store is full: puts are refused, but reads and deletes work.";
-    return `${full} The cluster ${tolerance}.`;
+  if (verdict === "unavailable") {
+    return alarms.includes("NOSPACE")
+      ? `The cluster refuses puts (alarm NOSPACE). It serves reads and deletes, and ${tolerance}.`
+      : "The cluster has a leader, but no member passes its health check.";
   }
-  if (verdict === "unavailable")
-    return "The cluster has a leader, but no member passes its health check.";
   const link = failureTolerance === 0 && verdict === "healthy" ? "but" : "and";
   return `The cluster is ${verdict} ${link} ${tolerance}.`;
 }

@@ -11,6 +11,7 @@ import {
   Background,
   hasEtcd,
   holdfastCommand,
+  poll,
   ROOT,
   start,
 } from "../../support/harness/process.ts";
@@ -145,6 +146,25 @@ test("console: only root sees users and roles, and a search finds only readable 
     { access: "read", span: "prefix", key: "app/", rangeEnd: "app0" },
     { access: "read and write", span: "key", key: "one", rangeEnd: "" },
   ]);
+});
+
+test("console: a full store → says so on the cluster page and for a put, and deletes work", async (t) => {
+  const server = await start("holdfast", { flags: ["--quota-backend-bytes", "4000000"] });
+  const running = await consoleOf([server.address], { allowsWrites: true });
+  t.after(async () => {
+    await running.close();
+    await server.dispose();
+  });
+  const call = (name: string, request: object) => post(running.url, name, request);
+  let put = { status: 200, message: "" };
+  for (let at = 0; put.status === 200; at += 1) {
+    put = await call("put", { key: `logs/${at}`, value: "x".repeat(100_000), modRevision: 0 });
+  }
+  assert.match(put.message, /^The store is full\. The Cluster page says/);
+  const isShown = async () => /refuses puts/.test((await call("cluster", {})).summary);
+  await poll("the alarm", isShown, WAIT_MS);
+  assert.match((await call("cluster", {})).incidents[0].cause.problem, /^alarm NOSPACE/);
+  assert.equal((await call("delete", { key: "logs/", isPrefix: true, revision: 999 })).status, 200);
 });
 
 test("console: works against etcd", { skip: !hasEtcd() && "etcd is not installed" }, async (t) => {
