@@ -72,7 +72,7 @@ test("docs: the README links the start pages, restore, upgrade and member replac
   const linked = linksOf(pageAt("README.md"));
   const wanted = [
     ...PAGES.map(({ path }) => path).filter((path) => path.startsWith("docs/start/")),
-    "docs/operating/restore.md",
+    "docs/operating/recovery.md#restore-a-backup",
     "docs/operating/upgrade.md",
     "docs/operating/fleet.md#replace-a-host",
     "docs/operating/cluster.md#replace-a-lost-member",

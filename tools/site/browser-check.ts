@@ -24,7 +24,7 @@ test("site: search finds a page of the manual, and an export of the client", asy
   const page = await browser.newPage(options);
   await page.goto("/");
   for (const [query, path] of [
-    ["quorum loss", "/operating/quorum-loss.html"],
+    ["quorum loss", "/operating/recovery.html#quorum-loss"],
     ["pagination", "/start/languages.html#pagination"],
     ["python client", "/start/languages.html#python-client"],
     ["LockLostError", "/api/classes/LockLostError.html"],

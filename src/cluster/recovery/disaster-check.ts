@@ -56,7 +56,7 @@ const OTHER_HOSTS_NOTE =
   "Restart their clients.";
 
 const NEWER_BACKUPS_NOTE =
-  "To keep the writes in those newer backups, restore them instead (docs/operating/restore.md).";
+  "To keep the writes in those newer backups, restore them instead (docs/operating/recovery.md).";
 
 export interface DisasterPlan {
   /**
@@ -159,7 +159,7 @@ function unknownSideText(urls: readonly string[]): string {
     `this host's cluster has a leader, but a member that reports no facts, such as etcd, runs at ` +
     `${urls.toSorted().join(", ")} outside that cluster, and this command can neither compare ` +
     "nor stop it. Stop the members of the side to discard, move their data aside, and add them " +
-    "again (docs/operating/split-brain.md#clusters-with-etcd-members)"
+    "again (docs/operating/recovery.md#fencing)"
   );
 }
 

@@ -19,7 +19,7 @@ const DISARM = `\`${DISARM_COMMAND}\``;
 export const ALARM_STATES = {
   /**
    * The members' stores have diverged, and no majority has the same data. See
-   * [Recovery](docs/operating/recovery.md).
+   * [Repair one member](docs/operating/one-member.md).
    */
   "corrupt-cluster": (_: Facts) =>
     error(
@@ -31,7 +31,7 @@ export const ALARM_STATES = {
     ),
   /**
    * A member has the CORRUPT alarm, and is not repairing itself. See
-   * [Recover one member](docs/operating/one-member.md).
+   * [Repair one member](docs/operating/one-member.md).
    */
   "corrupt-member": (_: Facts) =>
     error(

@@ -128,7 +128,7 @@ export const CLUSTER_STATES = {
           ? "they share a host but do not reach each other, as after `holdfast disaster` during " +
               "a network partition; send all clients to one side, move no data, and repair the " +
               "network: `holdfast health` then compares their writes " +
-              "(docs/operating/split-brain.md)"
+              "(docs/operating/recovery.md#split-brain)"
           : "correct the endpoints; if they should be one cluster, choose the one to keep, stop " +
               "the other hosts, move their data directories aside and let them join it",
       ),

@@ -132,7 +132,7 @@ const UNREPLICATED_WRITES: Relations = { ...DATA_LOSS, ...TWO_TIMELINES, kind: "
 export const MEMBER_STATES = {
   /**
    * The cluster was bootstrapped or restored twice, and members of both incarnations are running.
-   * See [Split brain](docs/operating/split-brain.md).
+   * See [Split brain](docs/operating/recovery.md#split-brain).
    */
   "incarnation-conflict": related(
     { ...TWO_TIMELINES, kind: "conflict", fails: "incarnation" },
@@ -151,7 +151,8 @@ export const MEMBER_STATES = {
   ),
   /**
    * The cluster has forked into two timelines, and a host has writes that the other timeline lacks.
-   * You must choose which timeline to keep. See [Split brain](docs/operating/split-brain.md).
+   * You must choose which timeline to keep. See
+   * [Split brain](docs/operating/recovery.md#split-brain).
    */
   "history-fork": related(FORK, ({ ours, theirs }: Facts<{ ours: ForkSide; theirs: ForkSide }>) => {
     // Sort the sides, so that the hosts of both report the same text.
@@ -168,7 +169,7 @@ export const MEMBER_STATES = {
   }),
   /**
    * The cluster has split, and a member refuses clients because the other side serves them. The
-   * member keeps its data. See [Split brain](docs/operating/split-brain.md).
+   * member keeps its data. See [Split brain](docs/operating/recovery.md#split-brain).
    */
   fenced: related(
     { ...TWO_TIMELINES, kind: "divergence", fails: "incarnation" },
@@ -181,7 +182,7 @@ export const MEMBER_STATES = {
   ),
   /**
    * A member stored writes in a newly bootstrapped cluster, but its peers belong to a different
-   * incarnation of the cluster. See [Split brain](docs/operating/split-brain.md).
+   * incarnation of the cluster. See [Split brain](docs/operating/recovery.md#split-brain).
    */
   stranded: related(
     { kind: "data-loss", explains: ["partition", ...VOTER_EFFECTS], fails: "incarnation" },
@@ -195,7 +196,7 @@ export const MEMBER_STATES = {
   ),
   /**
    * A member's disk was rolled back to an earlier state, and the member is being replaced
-   * automatically. See [Recover one member](docs/operating/one-member.md).
+   * automatically. See [Repair one member](docs/operating/one-member.md).
    */
   "rolled-back": related(REPLACEMENT, ({ evidence }: Facts<{ evidence: string }>) =>
     progress(
@@ -207,7 +208,7 @@ export const MEMBER_STATES = {
   ),
   /**
    * A member's disk was rolled back, and the member cannot be replaced because it reaches no leader
-   * that can do so. See [Quorum loss](docs/operating/quorum-loss.md).
+   * that can do so. See [Quorum loss](docs/operating/recovery.md#quorum-loss).
    */
   "rolled-back-no-quorum": related(STUCK, (facts: Rollback) =>
     error(
@@ -219,7 +220,8 @@ export const MEMBER_STATES = {
   ),
   /**
    * A member kept running after an undetected disk rollback. This member and an intact member may
-   * each have writes that the other lacks. See [Split brain](docs/operating/split-brain.md).
+   * each have writes that the other lacks. See
+   * [Split brain](docs/operating/recovery.md#split-brain).
    */
   "rolled-back-forked": related(UNREPLICATED_WRITES, (facts: Rollback) =>
     error(
@@ -231,7 +233,7 @@ export const MEMBER_STATES = {
   ),
   /**
    * A member has committed writes that the leader lacks, probably because the disks of other
-   * members were rolled back. See [Split brain](docs/operating/split-brain.md).
+   * members were rolled back. See [Split brain](docs/operating/recovery.md#split-brain).
    */
   diverged: related(UNREPLICATED_WRITES, (facts: Facts<{ evidence: string; revision: number }>) =>
     error(
@@ -243,7 +245,7 @@ export const MEMBER_STATES = {
   ),
   /**
    * A member's log conflicts with the logs of members whose disks were rolled back, and it
-   * reaches no leader. See [Split brain](docs/operating/split-brain.md).
+   * reaches no leader. See [Split brain](docs/operating/recovery.md#split-brain).
    */
   "diverged-no-quorum": related(UNREPLICATED_WRITES, (facts: Rollback) =>
     error(
@@ -255,7 +257,7 @@ export const MEMBER_STATES = {
   ),
   /**
    * A member has lost its data, and is rejoining the cluster automatically. See
-   * [Recover one member](docs/operating/one-member.md).
+   * [Repair one member](docs/operating/one-member.md).
    */
   empty: related(REPLACEMENT, (_: Facts) =>
     progress("its data directory was empty; it is rejoining the cluster", REDUNDANCY, AUTOMATIC),
@@ -270,7 +272,7 @@ export const MEMBER_STATES = {
   ),
   /**
    * A member has lost its data and cannot rejoin, because it reaches no leader that can replace it.
-   * See [Quorum loss](docs/operating/quorum-loss.md).
+   * See [Quorum loss](docs/operating/recovery.md#quorum-loss).
    */
   "empty-no-quorum": related(
     STUCK,
@@ -283,7 +285,7 @@ export const MEMBER_STATES = {
   ),
   /**
    * Two processes are running with the identity of the same member. See
-   * [Recover one member](docs/operating/one-member.md).
+   * [Repair one member](docs/operating/one-member.md).
    */
   "duplicate-member": related({ ...DATA_LOSS, explains: ["lag", "forwarding"] }, (_: Facts) =>
     error(
@@ -344,7 +346,7 @@ export const MEMBER_STATES = {
   ),
   /**
    * A member's store is corrupt or has diverged from the majority, and is being replaced
-   * automatically. See [Recover one member](docs/operating/one-member.md).
+   * automatically. See [Repair one member](docs/operating/one-member.md).
    */
   "store-repair": related({ ...REPAIR, needsLeader: true, fails: "data_corruption" }, (_: Facts) =>
     progress(
@@ -356,7 +358,7 @@ export const MEMBER_STATES = {
   ),
   /**
    * A member's store has needed too many repairs in one day. Its memory or disk may be faulty. See
-   * [Recover one member](docs/operating/one-member.md).
+   * [Repair one member](docs/operating/one-member.md).
    */
   "faulty-hardware": related(
     { explains: VOTER_EFFECTS, fails: "data_corruption" },

@@ -99,7 +99,7 @@ function withoutMember(
 
 function lastResort({ replicas = [] }: Outage): string {
   return replicas.length === 0
-    ? "see docs/operating/quorum-loss.md"
+    ? "see docs/operating/recovery.md#quorum-loss"
     : `recover from the replicas on ${list(replicas)} (docs/operating/sites.md#two-sites)`;
 }
 
@@ -165,7 +165,7 @@ export const REACH_STATES = {
   /**
    * Too few voters are available to elect a leader or commit writes. Voters that refuse connections
    * may be stopped or behind a firewall. Start them if you can. See
-   * [Quorum loss](docs/operating/quorum-loss.md).
+   * [Quorum loss](docs/operating/recovery.md#quorum-loss).
    *
    * `mayBeCutOff`: the voters that refuse connections could have a quorum behind a firewall.
    * `recovering`: the voters that take no part in Raft. Set only if all voters respond.
@@ -223,7 +223,7 @@ export const REACH_STATES = {
   /**
    * The reachable members have no leader. The unreachable members may be stopped, or may still have
    * a quorum on the other side of a network partition. See
-   * [Quorum loss](docs/operating/quorum-loss.md).
+   * [Quorum loss](docs/operating/recovery.md#quorum-loss).
    */
   "quorum-unknown": related(OUTAGE, (facts: Facts<Outage & { silent: readonly string[] }>) =>
     error(

@@ -97,7 +97,7 @@ export const REPORT_STATES = {
         "the other members use the list, and a replacement would be started with the wrong URLs",
         facts.isListWrong
           ? `the others do not reach it at the listed URLs; run \`${update}\`, which needs a ` +
-              "quorum; if a majority has moved, see docs/operating/quorum-loss.md"
+              "quorum; if a majority has moved, see docs/operating/recovery.md#quorum-loss"
           : `correct its --initial-advertise-peer-urls or, if it is moving, run \`${update}\``,
       );
       return facts.isListWrong ? withCommands(row, update) : row;

@@ -289,7 +289,7 @@ export const RESOURCE_STATES = {
         );
       }
       const restore =
-        "stop this cluster and restore them with --incarnation (docs/operating/restore.md)";
+        "run `holdfast disaster restore` with --incarnation (docs/operating/recovery.md)";
       if (reason === "unrelated") {
         return warning(
           `it backs up to ${own}, but its cluster started without the data in ${others}`,

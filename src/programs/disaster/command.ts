@@ -182,7 +182,7 @@ move their data aside and rejoin.
 
 For a stopped member, the command only inspects the data directory, and asks the other members
 whether they run. To recover that member, run "holdfast disaster recover DATA-DIR --yes". See
-docs/operating/quorum-loss.md.`,
+docs/operating/recovery.md.`,
   usageExitCode: Exit.USAGE,
   leadingFlags: [WAL_DIR_FLAG, YES_FLAG],
   commands: [

@@ -36,7 +36,7 @@ const TLS_LINES = [
 
 const RETURNING_LINES = [
   "A former member that returns with its data normally rejoins by itself, unless it runs etcd",
-  "(docs/operating/quorum-loss.md). Use the steps below for the other members.",
+  "(docs/operating/recovery.md#quorum-loss). Use the steps below for the other members.",
   "",
 ];
 

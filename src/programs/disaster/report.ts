@@ -131,7 +131,7 @@ function leftOutLines({ lines, survivors, backups }: LeftOut): string[] {
     ...backups.flatMap(({ location, name, incarnation }) => [
       `To keep the data in ${location}/${name}-* instead:`,
       `  holdfast utl snapshot restore --from ${shellLine(location)} --incarnation ` +
-        `${name === incarnation ? `${name}.1` : name} ... (docs/operating/restore.md)`,
+        `${name === incarnation ? `${name}.1` : name} ... (docs/operating/recovery.md)`,
     ]),
   ];
 }

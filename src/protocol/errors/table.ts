@@ -162,12 +162,12 @@ const rows = {
   Unhealthy: [Code.UNAVAILABLE, "etcdserver: unhealthy cluster"],
   /**
    * A record is corrupt, or the members' stores have diverged. See
-   * [Recovery](docs/operating/recovery.md).
+   * [Repair one member](docs/operating/one-member.md).
    */
   Corrupt: [Code.DATA_LOSS, "etcdserver: corrupt cluster"],
   /**
    * The member is being repaired from a peer, or is
-   * [fenced](docs/operating/split-brain.md#fencing). Retry on another member.
+   * [fenced](docs/operating/recovery.md#fencing). Retry on another member.
    */
   MemberQuarantined: [Code.UNAVAILABLE, "etcdserver: member is quarantined, its data is in doubt"],
   // On this exact error text, etcd's Go client retries even a write. See api/rpc/failover/.

@@ -110,7 +110,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     // Only its name counts. A temporary file that a crash left would refuse the next restore, and
     // yet let a member start empty.
     await closing(disk.open(paths.restoreMark, "create"), (file) =>
-      file.write(Buffer.from("see docs/operating/restore.md\n"), 0),
+      file.write(Buffer.from("see docs/operating/recovery.md\n"), 0),
     );
     await disk.syncDirectory(root);
     await prepareDataDirectory(disk, root, walDirectory);

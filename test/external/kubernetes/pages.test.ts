@@ -156,7 +156,12 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
   await step("a restore, with the default TLS values", async () => {
     await node.sh(`kubectl delete secret holdfast-server-tls holdfast-peer-tls
       sed -i 's/"certificates":\\[\\]//' values.yaml`);
-    await node.sh(page("Restore a backup"));
+    await node.sh(page("Restore into new volumes"));
+    await settled(node, 3);
+  });
+
+  await step("a restore in a running pod", async () => {
+    await node.sh(`echo yes | ${page("Restore a backup")}`);
     await settled(node, 3);
   });
 

@@ -117,7 +117,7 @@ test("utl diff: after a disaster in a fleet → tells lost writes from later one
   );
   assert.match(both.stdout, /^5 lost, 0 both, 0 later\.$/m, both.stderr);
 
-  const script = commandsUnder("docs/operating/quorum-loss.md", "Find the writes that were lost")
+  const script = commandsUnder("docs/operating/recovery.md", "Find the writes that were lost")
     .replaceAll("/var/lib/holdfast", plain.directory)
     .replaceAll("300450", since);
   const manual = await shell.run(script, WAIT_MS);

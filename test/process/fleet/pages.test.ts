@@ -1,6 +1,6 @@
 /**
  * The commands of docs/start/servers.md start a fleet on hosts in namespaces, and those of
- * docs/operating/restore.md bring it back from its backups. Long suite only.
+ * docs/operating/recovery.md bring it back from its backups. Long suite only.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,7 +10,9 @@ import { namespacesMissing } from "../../support/harness/network.ts";
 import { commandsOf, START_PAGE } from "../../external/packaging/manual.ts";
 import { holdfastCommand, ROOT, temporaryDirectory } from "../../support/harness/process.ts";
 
-const RESTORE_PAGE = "docs/operating/restore.md";
+const RESTORE_PAGE = "docs/operating/recovery.md";
+const LOSE_DATA = `systemctl stop holdfast
+  find /var/lib/holdfast -mindepth 1 -delete`;
 const IS_READY = "curl -fsS http://127.0.0.1:2381/readyz";
 
 /** These hosts have no systemd. test/external/packaging/systemd.test.ts runs the unit itself. */
@@ -54,7 +56,7 @@ test("fleet pages: start on three hosts, then restore the newest state and an ea
   const onEach = (script: string) => Promise.all(hosts.map((host) => host.sh(script)));
   const ready = () => Promise.all(hosts.map((host) => host.until(IS_READY)));
   const greeting = () => first.sh(`${AS_CLIENT}holdfast ctl get greeting --print-value-only`);
-  const [stop = "", start = ""] = commandsOf("Restore a fleet", RESTORE_PAGE);
+  const start = commandsOf("Restore unattended", RESTORE_PAGE).join("");
 
   for (const host of hosts) await install(host, backups);
   await first.sh(commandsOf("Create the cluster secret", START_PAGE).join(""));
@@ -70,19 +72,14 @@ test("fleet pages: start on three hosts, then restore the newest state and an ea
   await first.until(`${verify} --to-revision 2`);
   await first.sh(`${AS_CLIENT}holdfast ctl put greeting later`);
   await first.until(`${verify} --to-revision 3`);
-  await onEach(stop);
+  await onEach(LOSE_DATA);
   await onEach(start.replace("s3://my-backups/prod", backups));
   await ready();
   assert.equal(await greeting(), "later");
 
-  await onEach(stop);
-  await first.sh(
-    commandsOf("Restore a fleet to an earlier state", RESTORE_PAGE)
-      .join("")
-      .replace("s3://my-backups/prod", backups)
-      .replace(/--to-revision \d+/, "--to-revision 2"),
-  );
-  for (const host of hosts.slice(1)) await host.sh("systemctl start holdfast");
+  const restores = commandsOf("Restore a backup", RESTORE_PAGE).join("");
+  const [toRevision] = /^.* --to-revision(?= \d+$)/m.exec(restores) ?? assert.fail(restores);
+  await first.sh(`${toRevision} 2 --yes`);
   await ready();
   assert.equal(await greeting(), "hello");
 });

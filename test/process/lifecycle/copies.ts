@@ -158,7 +158,7 @@ export const COPIES: Steps = {
       }
       await site.sh(...site.servers.map((host) => `host start h${host}`));
       const byHand = async (): Promise<void> => {
-        await recoverByAgent(site, order.at(-1)!, "quorum-loss.md: Recover the cluster");
+        await recoverByAgent(site, order.at(-1)!, "recovery.md: Quorum loss");
         await site.reconnectApplication();
       };
       return { codes: ["rolled-back-no-quorum"], byHand };

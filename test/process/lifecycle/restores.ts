@@ -31,6 +31,40 @@ async function restore(site: Site, host: number, restoration: string): Promise<v
   await site.resumable(restoration, 1, `host wipe h${host}`);
 }
 
+/** An operator who is used to etcd restores one host as a cluster of one, for others to join. */
+async function restoreAlone(site: Site, host: number, source: string): Promise<void> {
+  const url = site.url(host, 2380);
+  const restoration =
+    `holdfast utl snapshot restore ${source} --data-dir ${site.directories(host)} ` +
+    `--name h${host} --initial-cluster h${host}=${url} --initial-advertise-peer-urls ${url} ` +
+    `--initial-cluster-token token-${site.token}`;
+  await restore(site, host, restoration);
+}
+
+/** Returns how many of the application's writes the snapshot is sure to have. */
+async function saveSnapshot(site: Site, host: number): Promise<number> {
+  const safeWrites = site.application.writes - 1;
+  const endpoint = site.endpoints([host]);
+  // The read makes sure that this member has applied the acknowledged writes.
+  await site.sh(
+    `${endpoint} holdfast ctl get /probe`,
+    `${endpoint} ${command("backup.md: Take a snapshot", "snapshot save")}`,
+  );
+  return Math.max(0, safeWrites);
+}
+
+/** One command on one host takes the running cluster back to a snapshot. */
+export async function restoreCluster(site: Site): Promise<void> {
+  const first = site.hosts[0]!;
+  const safeWrites = await saveSnapshot(site, first);
+  await site.application.pause();
+  site.application.mayHaveLost(safeWrites);
+  const restoration = command("recovery.md: Restore a backup", "--from snap.db");
+  await site.sh(`host run h${first} ${restoration} h${first}/disk/data --yes`);
+  for (const host of site.machines) await site.ready(host);
+  await site.reconnectApplication();
+}
+
 /** A runbook from before the migration restores with etcd's tool. */
 export async function restoreByEtcdutl(site: Site): Promise<void> {
   const read = `curl -s ${site.url(site.hosts[0]!, 2379)}/version | grep -o 'incarnation":"[^"]*'`;
@@ -41,30 +75,15 @@ export async function restoreByEtcdutl(site: Site): Promise<void> {
 }
 
 export async function restoreSnapshot(site: Site, tool = "holdfast utl"): Promise<void> {
-  const safeWrites = site.application.writes - 1;
   const first = site.hosts[0]!;
-  const endpoint = site.endpoints([first]);
-  // The read makes sure that this member has applied the acknowledged writes.
-  await site.sh(
-    `${endpoint} holdfast ctl get /probe`,
-    `${endpoint} ${command("backup.md: Take a snapshot", "snapshot save")}`,
-  );
-  await loseAll(site, Math.max(0, safeWrites));
+  await loseAll(site, await saveSnapshot(site, first));
   const addReplicas = setReplicasAside(site);
-  const token = { "restored-1": `token-${site.token}` };
   if (has(site, "fleet")) {
-    const restoration = command("restore.md: Restore a fleet to an earlier state", "restore", {
-      "--from s3://my-backups/prod --to-revision 300450": "snap.db",
-      "/var/lib/holdfast": site.directories(first),
-      "$(hostname)": `h${first}`,
-      $url: site.url(first, 2380),
-      ...token,
-    });
-    await restore(site, first, restoration);
+    await restoreAlone(site, first, "snap.db");
     await site.start([first]);
   } else {
     for (const host of site.hosts) {
-      const restoration = command("restore.md: Restore from a snapshot", "restore", {
+      const restoration = command("recovery.md: Restore on every host", "restore", {
         "holdfast utl": tool,
         ...(tool !== "holdfast utl" && {
           "snap.db": "snap.db --bump-revision 1000000000 --mark-compacted",
@@ -74,7 +93,7 @@ export async function restoreSnapshot(site: Site, tool = "holdfast utl"): Promis
         "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380":
           site.initialCluster,
         "urls http://10.0.0.1:2380": `urls ${site.url(host, 2380)}`,
-        ...token,
+        "restored-1": `token-${site.token}`,
       });
       await restore(site, host, restoration);
     }
@@ -99,7 +118,7 @@ export async function restoreOneHost(
     `${site.endpoints([kept])} ${command("backup.md: Take a snapshot", "snapshot save")}`,
     `host wipe ${name}`,
   );
-  const restoration = command("restore.md: Restore from a snapshot", "restore", {
+  const restoration = command("recovery.md: Restore on every host", "restore", {
     "--name m1": `--name ${name}`,
     "m1.etcd": site.directories(host),
     "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380": `${name}=${url}`,
@@ -147,14 +166,7 @@ export async function restoreBackups(site: Site, variant: string): Promise<void>
   const lost = variant === "standby-runs" ? site.servers : site.machines;
   await loseAll(site, safeWrites, lost);
   if (!has(site, "fleet")) {
-    const restoration = command("restore.md: Restore from scheduled backups", "restore", {
-      "--from /backup/holdfast": site.backups,
-      m1: `h${first}`,
-      "restored.etcd": site.directories(first),
-      "http://10.0.0.1:2380": site.url(first, 2380),
-      "restored-2": `token-${site.token}`,
-    });
-    await restore(site, first, restoration);
+    await restoreAlone(site, first, site.backups);
     return await rebuild(site, first);
   }
   const from = `--initial-restore-from=${flagsOf(site, first).get("backup-location")}`;
@@ -196,7 +208,7 @@ export async function takeBack(site: Site, survivor: number, hosts: readonly num
 
 export async function recoverStopped(site: Site, survivor: number): Promise<void> {
   const own = { "/var/lib/holdfast": site.directories(survivor) };
-  await site.resumable(command("quorum-loss.md: Stopped members", "recover", own), 2);
+  await site.resumable(command("recovery.md: Stopped members", "recover", own), 2);
 }
 
 /** The lost volumes were only not mounted. Their return costs the new cluster its quorum. */
@@ -212,7 +224,7 @@ async function returnOldDisks(site: Site, survivor: number, lost: readonly numbe
   await site.until(`${site.endpoints([survivor])} holdfast health | grep -q unavailable`);
   await site.sh(...names.map((name) => `host start ${name}`));
   for (const name of names) await site.until(`grep -q 'no leader of that cluster' ${name}/log`);
-  await recoverByAgent(site, survivor, "quorum-loss.md: Recover the cluster");
+  await recoverByAgent(site, survivor, "recovery.md: Quorum loss");
   await takeBack(site, survivor, lost);
 }
 
@@ -227,7 +239,7 @@ export async function recover(site: Site, survivor: number, variant: string): Pr
   site.application.mayHaveLost(site.safeWrites);
   if (has(site, "fleet")) {
     await site.until(`${site.endpoints([survivor])} holdfast health | grep -q unavailable`);
-    await recoverByAgent(site, survivor, "quorum-loss.md: Recover the cluster");
+    await recoverByAgent(site, survivor, "recovery.md: Quorum loss");
     for (const host of lost) await site.configure(host);
     await site.sh(...lost.map((host) => `host start h${host}`));
     if (isReturn) await takeBack(site, survivor, lost);

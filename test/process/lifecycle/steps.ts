@@ -15,6 +15,7 @@ import {
   recover,
   restoreBackups,
   restoreByEtcdutl,
+  restoreCluster,
   restoreOneHost,
   restoreSnapshot,
 } from "./restores.ts";
@@ -129,6 +130,7 @@ const PROCEDURES: Steps = {
     },
   },
   undo: { take: procedures.undo },
+  "restore-cluster": { applies: ({ program }) => program === "current", take: restoreCluster },
   "restore-snapshot": { take: (site) => restoreSnapshot(site) },
   "restore-one-host": {
     applies: (setup) => toleratesLoss(setup) && !has(setup, "standby"),

@@ -207,7 +207,7 @@ async function recoverWithoutAgents(site: Site): Promise<number> {
   await site.sh(...site.hosts.map((host) => `host stop h${host}`));
   const all = site.hosts.map((host) => site.directories(host)).join(" ");
   const own = { "/var/lib/holdfast /mnt/copy-of-m2": all };
-  const said = await site.sh(command("quorum-loss.md: Stopped members", "copy-of-m2", own));
+  const said = await site.sh(command("recovery.md: Stopped members", "copy-of-m2", own));
   const [, best] =
     /(?:Most advanced|Would recover): \S*?h(\d+)\/disk[^]*last heard the leader/.exec(said) ?? [];
   if (best === undefined) throw new Violation("a recovery says what may be lost", said);

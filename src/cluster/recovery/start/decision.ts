@@ -106,7 +106,7 @@ function decideLostWal(facts: LostWalFacts): StartDecision {
   const advice =
     "nothing was changed, because replacing this member takes a quorum of other members with " +
     "data, and too few respond; if the WAL is lost for good, start them first, or see " +
-    "docs/operating/quorum-loss.md";
+    "docs/operating/recovery.md#quorum-loss";
   return { kind: "exit", error: new DataDirectoryError(`${cause.message}; ${advice}`) };
 }
 

@@ -75,7 +75,7 @@ export async function checkAddress(
           "--initial-advertise-peer-urls has changed, set it back. If the member itself has " +
           `moved, run \`etcdctl member update ${id} --peer-urls=${peerUrls.join()}\`, or ` +
           `delete ${paths.address} if the cluster has no quorum without it. If a majority has ` +
-          "moved, see docs/operating/quorum-loss.md",
+          "moved, see docs/operating/recovery.md#quorum-loss",
       );
     }
     isUnconfirmed = move === "unconfirmed";

@@ -1,5 +1,5 @@
 /**
- * The rules of docs/operating/split-brain.md as properties, checked by the truth in the logs. It
+ * The rules of docs/operating/recovery.md as properties, checked by the truth in the logs. It
  * also has the moves by which a side comes to serve or to wait, which stand for passing time.
  */
 import { isDeepStrictEqual } from "node:util";
