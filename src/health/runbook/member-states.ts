@@ -150,7 +150,7 @@ export const MEMBER_STATES = {
     },
   ),
   /**
-   * The cluster has forked into two timelines, and a host has writes that the other timeline lacks.
+   * The cluster has split into two timelines, and a host has writes that the other timeline lacks.
    * You must choose which timeline to keep. See
    * [Split brain](docs/operating/recovery.md#split-brain).
    */
