@@ -5,6 +5,7 @@ import { slug } from "github-slugger";
 import type { DefaultTheme, MarkdownRenderer, UserConfig } from "vitepress";
 import { sidebarOf } from "./pages.ts";
 import { OUTPUT, SOURCE } from "./paths.ts";
+import { nameFlagRows, search } from "./search.ts";
 
 const read = (path: string): string => readFileSync(join(SOURCE, path), "utf8");
 
@@ -32,6 +33,7 @@ function labelCells(markdown: MarkdownRenderer): void {
 
 function extendMarkdown(markdown: MarkdownRenderer): void {
   labelCells(markdown);
+  nameFlagRows(markdown);
   const { rules } = markdown.renderer;
   const { escapeHtml } = markdown.utils;
   const fence = rules.fence!;
@@ -49,11 +51,6 @@ function extendMarkdown(markdown: MarkdownRenderer): void {
     highlighted.set(key, html);
     return html;
   };
-}
-
-/** Ranks the guides above the other pages. It is sent to the browser as text: use no outer name. */
-function boostDocument(id: string): number {
-  return /^\/(?:api|internals|reference|repository)\//.test(id) ? 0.5 : 1;
 }
 
 export const config: UserConfig<DefaultTheme.Config> = {
@@ -84,9 +81,12 @@ export const config: UserConfig<DefaultTheme.Config> = {
       "/api/": sidebar(read("api/index.md").replaceAll("](", "](/api/")),
     },
     outline: [2, 3],
-    search: {
-      provider: "local",
-      options: { detailedView: true, miniSearch: { searchOptions: { boostDocument } } },
+    search: { provider: "local", options: search },
+    notFound: {
+      title: "This page does not exist",
+      quote: "Search for its subject at the top of this page, or find it in the manual's contents.",
+      linkText: "Go to the contents",
+      linkLabel: "go to the contents",
     },
   },
 };

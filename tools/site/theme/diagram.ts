@@ -1,6 +1,6 @@
 /** Draws a Mermaid diagram in the browser, and again when the color scheme changes. */
-import { useData } from "vitepress";
-import { defineComponent, h, onMounted, ref, watch } from "vue";
+import { getScrollOffset, useData } from "vitepress";
+import { defineComponent, h, nextTick, onMounted, ref, watch } from "vue";
 
 declare const mermaid: {
   initialize(config: object): void;
@@ -35,12 +35,24 @@ async function svgOf(source: string, isDark: boolean): Promise<string> {
   return (await mermaid.render(`diagram-${++diagramCount}`, source)).svg;
 }
 
+/** The section in the page's address, unless the reader has scrolled away from it. */
+function targetInView(): HTMLElement | undefined {
+  const target = document.getElementById(decodeURIComponent(location.hash.slice(1)));
+  const top = target?.getBoundingClientRect().top ?? -1;
+  return target !== null && top >= 0 && top < innerHeight ? target : undefined;
+}
+
 export const MermaidDiagram = defineComponent(
   (props: { source: string }) => {
     const { isDark } = useData();
     const svg = ref<string>();
     const draw = async (): Promise<void> => {
-      svg.value = await svgOf(props.source, isDark.value);
+      const drawn = await svgOf(props.source, isDark.value);
+      const target = svg.value === undefined ? targetInView() : undefined;
+      svg.value = drawn;
+      // The drawing is not as high as its source, and has moved the section that a link led to.
+      await nextTick();
+      if (target) scrollBy(0, target.getBoundingClientRect().top - getScrollOffset());
     };
     onMounted(draw);
     watch(isDark, draw);
