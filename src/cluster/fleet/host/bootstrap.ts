@@ -125,8 +125,8 @@ function chooseCandidate(self: HostReport, others: readonly HostReport[]): Boots
     }
     return wait(
       `not creating an empty cluster, because ${namesOf(withBackups)} found backups; restore ` +
-        "them with --initial-restore-from (backup.restore in the Helm chart), or use an empty " +
-        "--backup-location",
+        "them with --initial-restore-from (backup.restore in the Helm chart) or `holdfast " +
+        "disaster restore`, or use an empty --backup-location",
     );
   }
   const expecting = all.find(({ missingBackups }) => missingBackups !== undefined);
