@@ -5,7 +5,7 @@
  * 2. The side that already serves. A side that starts later waits, and goes on waiting.
  * 3. A recovery that has accepted writes. So does a restore that has, unless the original serves
  *    too: nobody was asked before a restore. One that has no writes gives way to the original.
- * 4. The IDs.
+ * 4. If both serve, the side with more voters. Otherwise the IDs.
  *
  * Invariant: two sides with the same facts rank each other the same way.
  */
@@ -64,6 +64,7 @@ function orderOf(a: Side, b: Side): [number, Rule] {
     [Number(isChosen(a.head, b.head)) - Number(isChosen(b.head, a.head)), "chosen"],
     [serviceOf(a) - serviceOf(b), "serving"],
     [claimOf(a.head, b.head, bothServe) - claimOf(b.head, a.head, bothServe), "writes"],
+    [bothServe ? voterRows(a.head.member).length - voterRows(b.head.member).length : 0, "ids"],
   ];
   return orders.find(([order]) => order !== 0) ?? [compareKeys(keyOf(a), keyOf(b)), "ids"];
 }

@@ -65,6 +65,16 @@ test("verdictOn: both sides serve → a restore never goes on, and a recovery on
   assert.deepEqual([USED, UNUSED].map(recovered).map(beside), ["ab", "c"]);
 });
 
+test("verdictOn: both sides serve, and both began with a restore → the one with more voters goes on", () => {
+  const spans = [...UNUSED.lineage.spans.slice(0, -1), { name: "first", index: 6, writes: 0 }];
+  const lineage = { ...EARLY, spans: [...spans, { name: "x", index: 9, writes: 2 }] };
+  const majority = ["a", "b"].map((name) =>
+    serving(voter(name, lineage, { leader: "a", isRestored: true })),
+  );
+  for (const id of ["1", "e"])
+    assert.equal(fenced(...majority, serving({ ...USED, cluster: { id } })), "c");
+});
+
 test("verdictOn: a restore with writes serves on the previous release → the sides rank each other as that does", () => {
   assert.equal(fenced(serving(A), serving(B), { ...serving(USED), listedUrls: undefined }), "ab");
 });
