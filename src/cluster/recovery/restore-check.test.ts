@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLUSTER, host, urlsOf, voter } from "../../../test/support/fixtures/fleet-reports.ts";
+import {
+  CLUSTER,
+  host,
+  stopped,
+  urlsOf,
+  voter,
+} from "../../../test/support/fixtures/fleet-reports.ts";
 import { chosenOver, lineageOf } from "../../../test/support/fixtures/lineage.ts";
 import { checkRestore, restoreText } from "./restore-check.ts";
 
@@ -35,4 +41,16 @@ test("checkRestore: on a standby, on a copy, or beside etcd → refused, with wh
   assert.match(refusalOf(host("s", { cluster: CLUSTER }), A), /run this command on one of a$/);
   assert.match(refusalOf({ ...A, peerUrls: urlsOf("x") }), /may be a copy/);
   assert.match(refusalOf({ ...A, servers: urlsOf("c") }), /such as etcd.*stop it/);
+});
+
+test("restoreText: a host has a WAL without its data → its writes count, and it may be unmounted", () => {
+  const text = restoreText([host("a", { orphanedWal: "/w", lineage: LATE })], [], EARLY);
+  assert.match(text, /a has a WAL in \/w, with 4 writes that .*mounted/);
+});
+
+test("restoreText: the host runs no member → it still names the hosts that are silent", () => {
+  const held = stopped(A, { stored: { memberId: "a", peerUrls: [], memberUrls: urlsOf("c") } });
+  assert.ok(restoreText([held], [], EARLY).includes(`${urlsOf("c")[0]} does not respond`));
+  const standby = host("s", { cluster: CLUSTER });
+  assert.match(restoreText([standby], [], EARLY), /No member of cluster c responds.*unknown/);
 });

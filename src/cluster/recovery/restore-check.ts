@@ -64,15 +64,21 @@ export function restoreText(
   const [self] = hosts;
   const lacked = (theirs: Lineage | undefined): string =>
     `with ${writesText(writesLost(restored, theirs))} that the restored state lacks`;
-  const holders = replacedHosts(hosts).filter(({ hasData }) => hasData);
+  const linesOf = (host: HostFacts): string[] => {
+    const { name, hasData, orphanedWal } = host;
+    const loss = lacked(writesOf(host, self));
+    if (hasData) return [`  ${name} is at revision ${highestRevision([host], [])}, ${loss}.`];
+    if (orphanedWal === undefined) return [];
+    return [`  ${name} has a WAL in ${orphanedWal}, ${loss}. Is its data directory mounted?`];
+  };
+  const memberUrls = self.stored?.memberUrls ?? memberUrlsOf(self);
   const lines = [
-    ...holders
-      .map((host) => {
-        const revision = highestRevision([host], []);
-        return `  ${host.name} is at revision ${revision}, ${lacked(writesOf(host, self))}.`;
-      })
-      .sort(),
-    ...silentLines([...memberUrlsOf(self), ...(self.waitsFor?.voterUrls ?? [])], hosts),
+    ...replacedHosts(hosts).flatMap(linesOf).sort(),
+    ...silentLines([...memberUrls, ...(self.waitsFor?.voterUrls ?? [])], hosts),
+    // A standby restores only if no host with data responds.
+    ...(self.cluster === undefined || self.hasData
+      ? []
+      : [`  No member of cluster ${self.cluster.id} responds, so their writes are unknown.`]),
     ...backups
       .filter(({ lineage }) => writesLost(restored, lineage) !== 0)
       .map(
