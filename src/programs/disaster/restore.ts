@@ -6,7 +6,8 @@
  * lost. After a yes, the agent or member recovers the draft in place of its own data.
  */
 import { randomBytes } from "node:crypto";
-import { readdirSync, rmSync, statSync } from "node:fs";
+import { lstatSync, readdirSync, rmSync } from "node:fs";
+import { devNull } from "node:os";
 import { openStoreReadOnly } from "#backend";
 import type { CliOutput, Flags } from "#cli";
 import { entryAt, entryName, inspectStoredWrites, pathsOf } from "#datadir";
@@ -16,6 +17,8 @@ import { type AgentReply, askAgent, type RestoreSite } from "./agent-socket.ts";
 import { confirm, type Dialog, UNCHANGED } from "./with-agent.ts";
 
 type Env = NonNullable<CliOutput["env"]>;
+
+const CREDENTIALS_VARIABLE = /^AWS_(ACCESS_KEY_ID|PROFILE|\w+_FILE)$/;
 
 /** Builds the draft with the code of `utl snapshot restore`, which this module cannot import. */
 export type RestoreDraft = (
@@ -64,7 +67,7 @@ export async function restoreThroughAgent(
     const [{ name, peerUrls }] = hosts;
     const source = isGiven
       ? { env, allowsInstanceMetadata: false }
-      : { ...access, env: bucketEnv(directory, env, access.env) };
+      : { ...access, env: bucketEnv(env, access.env, isOwnServer(directory)) };
     const { newestRevision, notes } = await restoreDraft(
       { ...source, from, directory: draft, name, peerUrls },
       flags,
@@ -98,13 +101,22 @@ function siteIn(reply: AgentReply | undefined): RestoreSite {
   throw new Error(`${reply.refusal ?? "nothing was changed"}${advice}`);
 }
 
+/** Whether the process that listens in `directory` runs as the caller's user. */
+function isOwnServer(directory: string): boolean {
+  return lstatSync(pathsOf(directory).agentSocket).uid === process.getuid?.();
+}
+
 /**
- * The variables with which the server reaches its bucket. It may be less trusted than the caller,
- * such as root, so it names the files to read only for a caller who is its own user.
+ * The variables with which to reach the server's bucket: the caller's if they name credentials, or
+ * else the server's. The server may be less trusted than the caller, such as root. So the two sets
+ * are never mixed, and the server's endpoints get nothing from the caller's files.
  */
-function bucketEnv(directory: string, own: Env, server: Env): Env {
-  const isOwner = statSync(directory).uid === process.getuid?.();
-  const entries = Object.entries(server).filter(([name]) => isOwner || !name.endsWith("_FILE"));
-  const files = Object.entries(own).filter(([name]) => name.endsWith("_FILE"));
-  return Object.fromEntries([...files, ...entries]);
+export function bucketEnv(own: Env, server: Env, isSameUser: boolean): Env {
+  if (Object.keys(own).some((name) => CREDENTIALS_VARIABLE.test(name) && own[name])) return own;
+  if (isSameUser) return server;
+  return {
+    ...Object.fromEntries(Object.entries(server).filter(([name]) => !name.endsWith("_FILE"))),
+    AWS_CONFIG_FILE: devNull,
+    AWS_SHARED_CREDENTIALS_FILE: devNull,
+  };
 }

@@ -35,7 +35,7 @@ const NEW_AGENTS = "New hosts join by themselves.\n";
 const NEW_MEMBERS = 'Add new hosts with "holdfast ctl member add" (docs/operating/cluster.md).\n';
 
 /** The variables that say how to reach a bucket. */
-const BUCKET_VARIABLE = /^(AWS_|SSL_CERT_FILE$|(HTTPS?|NO)_PROXY$)/i;
+const BUCKET_VARIABLE = /^(AWS_|HOME$|(HTTPS?|NO)_PROXY$)/i;
 
 const CHOSEN_TOO =
   "the other side was chosen at the same time, so this host's data is out of service, but not " +
