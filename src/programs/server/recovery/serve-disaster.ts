@@ -19,6 +19,7 @@ import {
   unreadBackupsText,
   untilOthersStop,
 } from "#recovery";
+import { isS3Url } from "#s3/location";
 import type { ServerConfig } from "../config/config.ts";
 
 /**
@@ -82,7 +83,7 @@ export function serveDisaster(options: DisasterOptions): ReturnType<typeof serve
       const backups = typeof found === "string" ? [] : found;
       const hosts = await host.freshHosts();
       const site = {
-        ...{ hosts, backups, location: config.backup?.location ?? "" },
+        ...{ hosts, backups, location: absoluteLocation(config.flags["backup-location"]) },
         env: Object.fromEntries(
           Object.entries(process.env).filter(([name]) => BUCKET_VARIABLE.test(name)),
         ),
@@ -126,6 +127,11 @@ export function serveDisaster(options: DisasterOptions): ReturnType<typeof serve
       return text;
     },
   });
+}
+
+/** The command that reads the location has another working directory. */
+function absoluteLocation(location: string): string {
+  return location === "" || isS3Url(location) ? location : resolve(location);
 }
 
 /** What asking the other members has failed with. An expired certificate is no lost host. */
