@@ -5,6 +5,7 @@
  */
 import { randomInt } from "node:crypto";
 import { chmodSync, existsSync, rmSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { connect, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { entryName } from "#datadir";
@@ -57,6 +58,7 @@ export async function serveAgentSocket(
   let offered: { readonly id: number; readonly plan: DisasterPlan } | undefined;
   const answer = async (request: string): Promise<AgentReply> => {
     const [verb, id, draftId = "", newestRevision] = request.split(" ");
+    if (!/^[0-9a-f]*$/.test(draftId)) throw new Error("the request names no restored data");
     const isRestore = verb === "restore" || draftId !== "";
     if (isRecovering) return BUSY;
     const { plan, ...reply } = await (isRestore ? handlers.checkRestore() : handlers.check());
@@ -81,6 +83,9 @@ export async function serveAgentSocket(
       return { text: await handlers.carryOut(agreed, draftId) };
     } finally {
       isRecovering = false;
+      // The command may have been interrupted meanwhile.
+      const draft = `${directory}/${entryName("restoreDraft", draftId)}`;
+      if (isRestore) await rm(draft, { recursive: true, force: true });
     }
   };
   const server = createServer((socket) => {

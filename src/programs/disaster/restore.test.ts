@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
+import { existsSync, readdirSync } from "node:fs";
 import { test } from "node:test";
-import { bucketEnv } from "./restore.ts";
+import { makeMember, temporary } from "../../../test/support/fixtures/disaster.ts";
+import { host } from "../../../test/support/fixtures/fleet-reports.ts";
+import { askAgent, serveAgentSocket } from "./agent-socket.ts";
+import { bucketEnv, restoreThroughAgent } from "./restore.ts";
 
 const SERVER = { AWS_ENDPOINT_URL: "http://service", AWS_REGION: "r" };
 
@@ -18,4 +22,54 @@ test("bucketEnv: root → reads neither a file that the server names, nor its ow
   const env = bucketEnv({ HOME: "/root" }, { ...SERVER, AWS_WEB_IDENTITY_TOKEN_FILE: "/x" }, false);
   const none = { AWS_CONFIG_FILE: "/dev/null", AWS_SHARED_CREDENTIALS_FILE: "/dev/null" };
   assert.deepEqual(env, { ...SERVER, ...none });
+});
+
+function serveRestore(directory: string, carryOut: () => Promise<string>) {
+  const site = { hosts: [host("a")], backups: [], location: "/backups", env: {} };
+  const plan = { kind: "restore", replaces: [], revisionSeen: 0 };
+  const checkRestore = async () => ({ text: "", plan, site });
+  return serveAgentSocket(directory, { checkRestore, carryOut });
+}
+
+const hasDraft = (directory: string): boolean =>
+  readdirSync(directory).some((name) => name.startsWith("restore.draft-"));
+
+test("restore: a signal → removes the draft before the yes, and leaves it to the server after", async (t) => {
+  const exit = t.mock.method(process, "exit", () => undefined);
+  for (const isAfterYes of [false, true]) {
+    const directory = temporary(t);
+    let isKept: boolean | undefined;
+    const hangUp = (): void => {
+      process.emit("SIGHUP", "SIGHUP");
+      isKept = hasDraft(directory);
+    };
+    const server = await serveRestore(directory, async () => (hangUp(), ""));
+    t.after(() => server.close());
+    const dialog = { stdout: () => {}, confirm: async () => isAfterYes || (hangUp(), false) };
+    const restoreDraft = async (draft) => {
+      await makeMember(draft.directory);
+      return { newestRevision: 0, notes: [] };
+    };
+    const flags = { isGiven: () => false };
+    await restoreThroughAgent(directory, dialog, { flags, env: {}, restoreDraft });
+    assert.equal(isKept, isAfterYes);
+  }
+  assert.deepEqual(
+    exit.mock.calls.map((call) => call.arguments[0]),
+    [129, 129],
+  );
+});
+
+test("restore: the command is gone when the server is done → the server removes the draft", async (t) => {
+  const directory = temporary(t);
+  const server = await serveRestore(directory, async () => "");
+  t.after(() => server.close());
+  await makeMember(`${directory}/restore.draft-ab`);
+  const { offer } = await askAgent(directory, "restore");
+  assert.match(
+    (await askAgent(directory, `recover ${offer.id} ab/..`)).refusal,
+    /no restored data/,
+  );
+  await askAgent(directory, `recover ${offer.id} ab 0`);
+  assert.equal(existsSync(`${directory}/restore.draft-ab`), false);
 });

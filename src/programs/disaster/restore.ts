@@ -7,7 +7,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { lstatSync, readdirSync, rmSync } from "node:fs";
-import { devNull } from "node:os";
+import { constants, devNull } from "node:os";
 import { openStoreReadOnly } from "#backend";
 import type { CliOutput, Flags } from "#cli";
 import { entryAt, entryName, inspectStoredWrites, pathsOf } from "#datadir";
@@ -18,6 +18,7 @@ import { confirm, type Dialog, UNCHANGED } from "./with-agent.ts";
 
 type Env = NonNullable<CliOutput["env"]>;
 
+const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const CREDENTIALS_VARIABLE = /^AWS_(ACCESS_KEY_ID|PROFILE|\w+_FILE)$/;
 
 /** Builds the draft with the code of `utl snapshot restore`, which this module cannot import. */
@@ -54,14 +55,21 @@ export async function restoreThroughAgent(
     );
   const id = randomBytes(8).toString("hex");
   const draft = `${directory}/${entryName("restoreDraft", id)}`;
-  const interrupted = (): void => {
-    remove(draft);
-    process.exit(130);
+  let isConfirmed = false;
+  const asking: Dialog = {
+    ...dialog,
+    confirm: async (question) => (isConfirmed = await dialog.confirm(question)),
+  };
+  const interrupted = (signal: NodeJS.Signals): void => {
+    // After a yes, the agent or member reads the draft, and removes it.
+    if (isConfirmed) dialog.stdout('The restore goes on; "holdfast health" shows its result.\n');
+    else remove(draft);
+    process.exit(128 + constants.signals[signal]);
   };
   // A command that was killed leaves its draft behind.
   for (const name of readdirSync(directory))
     if (entryAt(name)?.kind === "restoreDraft") remove(`${directory}/${name}`);
-  process.once("SIGINT", interrupted);
+  for (const signal of SIGNALS) process.once(signal, interrupted);
   try {
     dialog.stdout(`Reading ${from}. Nothing changes until you confirm.\n`);
     const [{ name, peerUrls }] = hosts;
@@ -81,9 +89,9 @@ export async function restoreThroughAgent(
     const state = [`The restored state is that of revision ${logged?.revision}.`, ...notes];
     const loss = restoreText(site.hosts, site.backups, logged);
     const text = `${state.join("\n")}\n${loss}${check?.text}`;
-    return await confirm(directory, { ...check, text }, dialog, UNCHANGED, [id, newestRevision]);
+    return await confirm(directory, { ...check, text }, asking, UNCHANGED, [id, newestRevision]);
   } finally {
-    process.off("SIGINT", interrupted);
+    for (const signal of SIGNALS) process.off(signal, interrupted);
     remove(draft);
   }
 }

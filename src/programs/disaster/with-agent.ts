@@ -102,7 +102,6 @@ export async function restoreStopped(
   plan: DisasterPlan,
   zones: readonly string[],
 ): Promise<string> {
-  if (!/^[0-9a-f]+$/.test(draftId)) throw new Error("the request names no restored data");
   const directory = `${place.directory}/${entryName("restoreDraft", draftId)}`;
   const draft = await readSurvivor({ directory, walDirectory: undefined });
   if (!isIntact(draft)) throw new Error(`nothing was changed: ${draft.faults.join("; ")}`);
