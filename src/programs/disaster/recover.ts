@@ -101,6 +101,8 @@ export interface RecoverOptions {
   readonly onto?: SurvivorPaths & {
     readonly logged: Lineage | undefined;
     readonly facts: HostFacts;
+    /** The fleet record in this host's store. */
+    readonly fleet: string | undefined;
   };
   /** Called with a progress message as each step begins. */
   readonly onStep: (text: string) => void;
@@ -312,11 +314,8 @@ function recordSuccession(
   { isCopy, replaces, zones = [], onto }: RecoverOptions,
 ): void {
   // A restore keeps what the operator has last asked of the fleet, and not what the backup says.
-  const { cluster, member } = onto?.facts ?? {};
-  const fleet = member?.record
-    ? JSON.stringify(member.record)
-    : backend.get("cluster", RECORDS.fleet.key)?.toString();
-  const lost = cluster ?? {
+  const fleet = onto?.fleet ?? backend.get("cluster", RECORDS.fleet.key)?.toString();
+  const lost = onto?.facts.cluster ?? {
     id: formatId(log.clusterId),
     incarnation: backend.get("cluster", CLUSTER_INCARNATION)?.toString(),
   };

@@ -1,10 +1,15 @@
 import assert from "node:assert/strict";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { openLmdbBackend, openStoreReadOnly } from "#backend";
+import { closing } from "#base";
+import { RECORDS } from "#wire";
+import { readRecord } from "../../cluster/fleet/record.ts";
 import { makeMember, temporary } from "../../../test/support/fixtures/disaster.ts";
-import { host } from "../../../test/support/fixtures/fleet-reports.ts";
+import { CLUSTER, host } from "../../../test/support/fixtures/fleet-reports.ts";
 import { askAgent, serveAgentSocket } from "./agent-socket.ts";
 import { bucketEnv, restoreThroughAgent } from "./restore.ts";
+import { restoreStopped } from "./with-agent.ts";
 
 const SERVER = { AWS_ENDPOINT_URL: "http://service", AWS_REGION: "r" };
 
@@ -72,4 +77,36 @@ test("restore: the command is gone when the server is done → the server remove
   );
   await askAgent(directory, `recover ${offer.id} ab 0`);
   assert.equal(existsSync(`${directory}/restore.draft-ab`), false);
+});
+
+test("restoreStopped: the host reports no fleet record → the stored size, drains and predecessors stay", async (t) => {
+  const directory = temporary(t);
+  const store = `${directory}/member/store`;
+  await makeMember(directory);
+  await makeMember(`${directory}/restore.draft-ab`, { puts: 10 });
+  const older = { id: "b", incarnation: "0" };
+  const record = { ...readRecord(undefined, "1"), size: 5, drained: ["x"], predecessors: [older] };
+  await closing(openLmdbBackend({ directory: store }), async (backend) => {
+    backend.put("cluster", RECORDS.fleet.key, Buffer.from(JSON.stringify(record)));
+    await backend.commit();
+  });
+  const before = host("a", { cluster: CLUSTER, hasData: true });
+  await restoreStopped({ directory }, { draftId: "ab", before }, { shown: [], isCopy: false }, []);
+  const { size, drained, predecessors } = await closing(openStoreReadOnly(store), async (backend) =>
+    JSON.parse(backend.get("cluster", RECORDS.fleet.key).toString()),
+  );
+  assert.deepEqual([size, drained, predecessors], [5, ["x"], [older, CLUSTER]]);
+});
+
+test("restoreStopped: the host is empty, or its store is corrupt → it gets the draft's keys", async (t) => {
+  for (const hasData of [false, true]) {
+    const directory = temporary(t);
+    if (hasData) {
+      await makeMember(directory);
+      writeFileSync(`${directory}/member/store/data-000001.mdb`, Buffer.alloc(65_536, 7));
+    }
+    await makeMember(`${directory}/restore.draft-ab`, { puts: 10 });
+    const request = { draftId: "ab", before: host("a", { hasData }) };
+    assert.match(await restoreStopped({ directory }, request, { shown: [] }, []), /keys +10\n/);
+  }
 });

@@ -2,11 +2,13 @@
  * Recovery on a host whose agent or member is running. `holdfast disaster` shows the plan and asks
  * the operator to confirm it, and the running process carries it out.
  */
-import { openStoreReadOnly } from "#backend";
+import { isStoreDamage, openStoreReadOnly } from "#backend";
+import { closing, codeOf } from "#base";
 import { entryName, inspectStoredWrites, pathsOf } from "#datadir";
 import { hostDisk } from "#host";
 import { permitByConsent } from "#lineage";
 import type { DisasterPlan, HostFacts } from "#recovery";
+import { RECORDS } from "#wire";
 import { type AgentReply, askAgent } from "./agent-socket.ts";
 import { readRecovered, recover, recoverByConsent } from "./recover.ts";
 import { restoredText } from "./report.ts";
@@ -114,7 +116,19 @@ export async function restoreStopped(
     ...plan.shown,
     ...(logged ? [logged] : []),
   ]);
-  const onto = { ...place, logged, facts: before };
+  const onto = { ...place, logged, facts: before, fleet: await readFleetRecord(paths.store) };
   await recover(draft, { ...plan, disk: hostDisk, permit, zones, onto, onStep: () => undefined });
   return restoredText(await readRecovered(place), before.hasData);
+}
+
+/** Undefined if there is none, or if the store is missing or corrupt, which a restore repairs. */
+async function readFleetRecord(store: string): Promise<string | undefined> {
+  try {
+    return await closing(openStoreReadOnly(store, "structure"), async (backend) =>
+      backend.get("cluster", RECORDS.fleet.key)?.toString(),
+    );
+  } catch (error) {
+    if (codeOf(error) !== "ENOENT" && !isStoreDamage(error)) throw error;
+    return undefined;
+  }
 }
