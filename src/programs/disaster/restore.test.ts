@@ -23,6 +23,11 @@ test("bucketEnv: the server's user → gets the server's files", () => {
   assert.deepEqual(bucketEnv({ HOME: "/other", AWS_PAGER: "" }, server, true), server);
 });
 
+test("bucketEnv: the caller sets AWS_CA_BUNDLE, as an error advises → it is used", () => {
+  for (const isSameUser of [true, false])
+    assert.equal(bucketEnv({ AWS_CA_BUNDLE: "/ca" }, SERVER, isSameUser).AWS_CA_BUNDLE, "/ca");
+});
+
 test("bucketEnv: root → reads neither a file that the server names, nor its own ~/.aws", () => {
   const env = bucketEnv({ HOME: "/root" }, { ...SERVER, AWS_WEB_IDENTITY_TOKEN_FILE: "/x" }, false);
   const none = { AWS_CONFIG_FILE: "/dev/null", AWS_SHARED_CREDENTIALS_FILE: "/dev/null" };

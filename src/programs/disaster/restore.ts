@@ -121,9 +121,12 @@ function isOwnServer(directory: string): boolean {
  */
 export function bucketEnv(own: Env, server: Env, isSameUser: boolean): Env {
   if (Object.keys(own).some((name) => CREDENTIALS_VARIABLE.test(name) && own[name])) return own;
-  if (isSameUser) return server;
+  // The server may trust its bucket through variables that apply only to its own process.
+  const trust = own["AWS_CA_BUNDLE"] ? { AWS_CA_BUNDLE: own["AWS_CA_BUNDLE"] } : {};
+  if (isSameUser) return { ...server, ...trust };
   return {
     ...Object.fromEntries(Object.entries(server).filter(([name]) => !name.endsWith("_FILE"))),
+    ...trust,
     AWS_CONFIG_FILE: devNull,
     AWS_SHARED_CREDENTIALS_FILE: devNull,
   };
