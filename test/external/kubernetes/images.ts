@@ -1,7 +1,7 @@
 /** Container images made of this machine's files, since the tests pull from no registry. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { globSync, mkdirSync, statSync, symlinkSync, realpathSync, writeFileSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { dirname, join, normalize, relative } from "node:path";
 import { holdfastCommand, ROOT, temporaryDirectory } from "../../support/harness/process.ts";
 import { checkOutRelease, type Release } from "../../support/harness/release.ts";
 
@@ -24,7 +24,9 @@ function librariesOf(files: Files): Files {
     .flatMap((source) => globSync(join(source, "{,@*/*/}*.node")));
   const binaries = ["/bin/sh", ...Object.values(files), ...addons];
   const { stdout } = spawnSync("ldd", binaries, { encoding: "utf8" });
-  return Object.fromEntries((stdout.match(/\/\S+(?= \(0x)/g) ?? []).map((path) => [path, path]));
+  const paths = (stdout.match(/\/\S+(?= \(0x)/g) ?? []).map((path) => normalize(path));
+  // The loader needs its cache to find libraries outside the usual directories.
+  return Object.fromEntries([...paths, "/etc/ld.so.cache"].map((path) => [path, path]));
 }
 
 /** Writes an archive in the format of `docker save`, and returns its path. */
