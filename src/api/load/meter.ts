@@ -3,11 +3,10 @@
  * key prefix. Both tables therefore have the same totals. A stream caches its two rows, and looks
  * them up again once a second.
  */
-import type { Key } from "#base";
+import { type Key, NAME_LENGTH_MAX, prefixLength } from "#base";
 import { Code } from "#errors";
 import type { CallMeter, PeerInfo } from "#io";
 import { type ClientLoad, escaped, keyText } from "./client-load.ts";
-import { NAME_LENGTH_MAX, prefixLength } from "./prefix.ts";
 import type { LoadCounters } from "./table.ts";
 
 /**

@@ -58,3 +58,4 @@ export { codeOf, errorText, ignoring, toError, unlessCode } from "./error-text.t
 export { scaledTimeoutMs, storePassMsMax } from "./scaled-timeout.ts";
 export { LogBudget } from "./log-budget.ts";
 export { userPem } from "./user-pem.ts";
+export { NAME_LENGTH_MAX, prefixLength } from "./key-prefix.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NAME_LENGTH_MAX, prefixLength } from "./prefix.ts";
+import { NAME_LENGTH_MAX, prefixLength } from "./key-prefix.ts";
 
 function check(cases: Readonly<Record<string, string>>): void {
   for (const [key, prefix] of Object.entries(cases))

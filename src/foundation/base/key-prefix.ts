@@ -1,8 +1,8 @@
 /**
- * Chooses the prefix under which a key's load is counted. The aim is that all keys of one kind,
- * such as Kubernetes pods, share one row in the load report.
+ * Chooses the prefix under which a key is counted. The aim is that all keys of one kind,
+ * such as Kubernetes pods, share one row in a report.
  */
-import type { Key } from "#base";
+import type { Key } from "./latin1.ts";
 
 /** Key prefixes and client names are truncated to this many characters. */
 export const NAME_LENGTH_MAX = 128;
