@@ -143,6 +143,9 @@ function proposeAlarm(context: RpcContext, call: ServerStream, request: AlarmReq
   if (request.alarm === AlarmType.CORRUPT && context.member.alarms().some(isRaisedForOne)) {
     request.isScoped = true;
   }
+  if (request.action === AlarmAction.ACTIVATE && request.alarm === AlarmType.NOSPACE) {
+    request.isManual = true;
+  }
   context.member.propose(
     { kind: "alarm", alarm: request },
     answering(context, call, (response) => {

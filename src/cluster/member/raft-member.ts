@@ -222,7 +222,7 @@ class RunningMember implements CoreMember {
   findings(isRoot: boolean): readonly Finding[] {
     return this.#features.flatMap(({ findings }) =>
       findings?.shownTo === "user" || (findings?.shownTo === "root" && isRoot)
-        ? findings.list()
+        ? findings.list(isRoot)
         : [],
     );
   }

@@ -17,7 +17,7 @@ export function alarmFindings(clusterReport: ClusterReport, rows: readonly Membe
     if (row === undefined) {
       const name = "";
       if (id === "0" && alarm === "CORRUPT") return diagnose("corrupt-cluster", { name });
-      if (id === "0" && alarm === "NOSPACE") return diagnose("quota-exceeded", { name, ...about });
+      if (id === "0" && alarm === "NOSPACE") return diagnose("nospace-raised-by-hand", { name });
       return diagnose("alarm-of-removed-member", { name, alarm, id });
     }
     const { name } = row;

@@ -10,11 +10,31 @@ import {
   type CompactionFacts,
   RAISE_MEMORY,
   raiseQuota,
+  type RunbookRow,
   warning,
 } from "./row.ts";
 
 const DISARM_COMMAND = "holdfast ctl alarm disarm";
 const DISARM = `\`${DISARM_COMMAND}\``;
+const PUTS_REFUSED = "puts are refused, while reads and deletes work";
+
+type NoSpaceFacts = CompactionFacts & {
+  /** Set if the member clears the alarm once there is room. etcd and 0.8.0 do not. */
+  readonly clearsItself?: true | undefined;
+  /** The key prefixes that take the most space, with their history. Shown only to root. */
+  readonly prefixes?: readonly { readonly prefix: string; readonly size: string }[] | undefined;
+};
+
+function noSpace(cause: string, facts: Facts<NoSpaceFacts>, otherwise: string): RunbookRow {
+  const { clearsItself, prefixes = [] } = facts;
+  const disarm = clearsItself ? [] : [DISARM_COMMAND];
+  const { action, commands } = freeSpace(facts, otherwise, ...disarm);
+  const sizes = prefixes.map(({ prefix, size }) => `${prefix} ${size}`).join(", ");
+  const largest = sizes && `; the largest prefixes, with their history: ${sizes}`;
+  const end = clearsItself ? "; the alarm clears itself below 90 %" : "";
+  const row = error(`alarm NOSPACE: ${cause}${largest}`, PUTS_REFUSED, action + end);
+  return withCommands(row, ...commands);
+}
 
 export const ALARM_STATES = {
   /**
@@ -51,42 +71,42 @@ export const ALARM_STATES = {
       explains: largerQuota === undefined ? ["quota-use"] : ["quota-setting", "quota-use"],
       isClusterWide: true,
     }),
-    (
-      facts: Facts<
-        CompactionFacts & { percent?: number; largerQuota?: number; isDiskUnknown?: true }
-      >,
-    ) => {
+    (facts: Facts<NoSpaceFacts & { percent?: number; largerQuota?: number }>) => {
       if (facts.largerQuota !== undefined) {
         return error(
           "alarm NOSPACE: the storage quota is used up, and is smaller than that of other voters",
-          "writes are rejected",
-          `restart it with --quota-backend-bytes=${facts.largerQuota}${flagsAt(facts.place)}, ` +
-            `then ${DISARM}`,
+          PUTS_REFUSED,
+          `restart it with --quota-backend-bytes=${facts.largerQuota}${flagsAt(facts.place)}; ` +
+            `if the alarm stays, ${DISARM}`,
         );
       }
-      const { action, commands } = freeSpace(facts, raiseQuota(facts), DISARM_COMMAND);
-      const disk = facts.isDiskUnknown ? "its free disk space is unknown" : "its disk has space";
-      const problem =
-        facts.percent === undefined
-          ? "the storage quota is used up"
-          : `${facts.percent} % of the storage quota is in use, and ${disk}: a write ` +
-            "was larger than the rest of the quota, or space has been freed since";
-      const row = error(`alarm NOSPACE: ${problem}`, "writes are rejected", action);
-      return withCommands(row, ...commands);
+      if (facts.percent === undefined) {
+        return noSpace("the storage quota is used up", facts, raiseQuota(facts));
+      }
+      const cause =
+        `${facts.percent} % of the storage quota is in use: a write was larger than the rest of ` +
+        "the quota, or space has just been freed";
+      return noSpace(cause, { ...facts, clearsItself: undefined }, raiseQuota(facts));
     },
   ),
+  /** An operator has raised the NOSPACE alarm. It does not clear itself. */
+  "nospace-raised-by-hand": (_: Facts) =>
+    withCommands(
+      error("alarm NOSPACE: an operator has raised it", PUTS_REFUSED, `to allow puts, ${DISARM}`),
+      DISARM_COMMAND,
+    ),
   /**
    * The NOSPACE alarm is active, because keys, revisions and leases use all the memory that is
    * allowed for them. See [Capacity](docs/operating/capacity.md).
    */
   "key-index-full": related(
     { explains: ["index-use"], isClusterWide: true },
-    (facts: Facts<CompactionFacts>) => {
-      const { action, commands } = freeSpace(facts, RAISE_MEMORY, DISARM_COMMAND);
-      const problem =
-        "alarm NOSPACE: keys, revisions and leases have used up their share of its memory limit";
-      return withCommands(error(problem, "writes are rejected", action), ...commands);
-    },
+    (facts: Facts<NoSpaceFacts>) =>
+      noSpace(
+        "keys, revisions and leases have used up their share of its memory limit",
+        facts,
+        RAISE_MEMORY,
+      ),
   ),
   /**
    * The NOSPACE alarm is active, because free disk space fell below the disk reserve. See
@@ -103,7 +123,7 @@ export const ALARM_STATES = {
           )
         : error(
             "alarm NOSPACE: its disk is nearly full",
-            "writes are rejected unless a quorum of the others has space",
+            "puts are refused unless a quorum of the others has space",
             `${enlargeDisk(place)}, and the alarm clears`,
           ),
   ),

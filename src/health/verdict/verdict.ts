@@ -36,6 +36,14 @@ export function assessPoll(poll: ClusterPoll, minor: number): Assessment {
   // Check for a split separately: members on both sides pass /health while each side has a leader.
   const isSplit = found.findings.some((finding) => relationsOf(finding).isSplit);
   if (isHealthy && isSplit) return { verdict: "degraded", isHealthy: false, ...found, lines };
+  // NOSPACE fails every member's /health, although the cluster serves everything but puts.
+  const hasOnlyNoSpace =
+    poll.clusterReport.alarms.some(({ alarm }) => alarm === "NOSPACE") &&
+    poll.clusterReport.alarms.every(({ alarm }) => alarm !== "CORRUPT");
+  const hasQuorum = found.leader !== undefined && found.failureTolerance >= 0;
+  if (verdict === "unavailable" && hasOnlyNoSpace && hasQuorum) {
+    return { verdict: "degraded", isHealthy, ...found, lines };
+  }
   const isUnknown = !isHealthy && verdicts.every((one) => one === "healthy" || one === "unknown");
   return { verdict: isUnknown ? "unknown" : verdict, isHealthy, ...found, lines };
 }

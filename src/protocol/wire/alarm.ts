@@ -9,6 +9,8 @@ import { type AlarmMember, type AlarmRequest, AlarmType, type ResponseHeader } f
 
 /** The tag of field 2001, a Holdfast extension that limits an alarm to one member. */
 const SCOPED_TAG = 2001 << 3;
+/** The tag of field 2002, a Holdfast extension that marks an operator's alarm in the log. */
+const MANUAL_TAG = 2002 << 3;
 
 export function decodeAlarmRequest(bytes: Buffer, lo = 0, hi = bytes.length): AlarmRequest {
   const request: AlarmRequest = { action: 0, memberId: 0n, alarm: 0 };
@@ -23,6 +25,7 @@ export function readAlarmRequest(reader: ByteReader, request: AlarmRequest): voi
     else if (tag === 16) request.memberId = reader.bigUint();
     else if (tag === 24) request.alarm = reader.int32();
     else if (tag === SCOPED_TAG) request.isScoped = reader.bool();
+    else if (tag === MANUAL_TAG) request.isManual = reader.bool();
     else reader.skip(tag);
   }
 }
@@ -32,6 +35,9 @@ export function encodeAlarmRequest(writer: ByteWriter, request: AlarmRequest): v
   fieldBig(writer, 16, request.memberId); // Field 2
   fieldInt(writer, 24, request.alarm); // Field 3
   fieldScoped(writer, request);
+  if (request.isManual !== true) return;
+  writer.uint(MANUAL_TAG);
+  writer.bool(true);
 }
 
 function fieldScoped(writer: ByteWriter, { isScoped }: { readonly isScoped?: boolean }): void {

@@ -190,6 +190,8 @@ export interface AlarmRequest {
    * because it affects neither writes nor the hash that members compare. Set only in log entries.
    */
   isOptional?: boolean;
+  /** Set in the log entry if a client asked for the alarm, rather than a member. */
+  isManual?: boolean;
 }
 
 export interface AlarmMember {

@@ -126,13 +126,13 @@ describe("health of three members", { timeout: 120_000 }, () => {
     assert.equal(await forever.end("SIGINT"), 0);
   });
 
-  test("health: a NOSPACE alarm → the cluster is unavailable, and the alarm and its member are named", async () => {
+  test("health: a NOSPACE alarm → the cluster is degraded, and the alarm and its member are named", async () => {
     const memberId = await follower.id();
     await follower.client.must(METHODS.alarm, { action: 1, memberId, alarm: 1 });
     await cluster.caughtUp();
     const { code, stdout } = await holdfast("health", "--endpoints", all());
     assert.equal(code, 5);
-    assert.match(stdout, /^cluster is unavailable$/m);
+    assert.match(stdout, /^cluster is degraded$/m);
     assert.match(
       stdout,
       new RegExp(`^! ${follower.name}: alarm NOSPACE: .*disk has space.*alarm disarm`, "m"),

@@ -45,9 +45,16 @@ test("findings: quotas, alarms and clients", async (t) => {
   await t.test("quota-exceeded", async () => {
     await prove(operator, "m1 quota-exceeded", {
       cause: () => poll("a refusal", async () => !(await overwrite(100_000)).ok),
+      says: /largest prefixes, with their history: "k" .*--auto-compaction-mode=space/,
     });
     await put(member, "k");
   });
+  await t.test("nospace-raised-by-hand", async () =>
+    prove(operator, "m1 nospace-raised-by-hand", {
+      cause: async () =>
+        client.must(METHODS.alarm, { action: 1, memberId: await member.id(), alarm: 1 }),
+    }),
+  );
   await t.test("alarm-of-removed-member", () =>
     prove(operator, "alarm-of-removed-member", {
       cause: () => client.must(METHODS.alarm, { action: 1, memberId: 77n, alarm: 1 }),

@@ -1,4 +1,4 @@
-/** The documented remedy for NOSPACE: delete, compact to the current revision, and disarm. */
+/** The documented remedy for NOSPACE: delete, and compact to the current revision. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
@@ -45,7 +45,7 @@ for (const [flag, code] of [
     const { deleted } = await client.must(METHODS.deleteRange, junk);
     await watch.until((all) => all.flatMap(({ events }) => events).length === Number(deleted));
     watch.cancel();
-    // Its commands compact to the revision of the delete, and disarm.
+    // Its commands compact to the revision of the delete.
     await prove(new Operator([member]), code, {});
 
     const assertWritable = async (): Promise<void> => {
@@ -141,8 +141,7 @@ test("NOSPACE from a key index of 96 MiB, twice: delete and compact → the use 
     const { header } = await client.must(METHODS.deleteRange, junk);
     const compaction = { revision: header.revision, physical: true };
     assert.ok((await client.call(METHODS.compact, compaction, { deadlineMs: 60_000 })).ok);
-    const [alarm] = (await client.must(METHODS.alarm, {})).alarms;
-    await client.must(METHODS.alarm, { action: 2, ...alarm });
+    await poll("no alarm", async () => (await client.must(METHODS.alarm, {})).alarms.length === 0);
     await poll(`the use falls below 70 % of the limit after the ${round} round`, async () => {
       const { body } = await http(`${member.clientUrl}/metrics`);
       return Number(/^holdfast_memory_used_bytes (\S+)$/m.exec(body)?.[1]) < 0.7 * limitBytes;

@@ -14,7 +14,6 @@ import type { ChangeObserver } from "./common/change-observer.ts";
 import type { Negotiation } from "./cluster/negotiation.ts";
 import type { ClusterService } from "./cluster/cluster-service.ts";
 import type { Elections } from "./cluster/elections.ts";
-import type { Repair } from "./repair/repair.ts";
 import type { RaftStorage } from "./log/raft-storage.ts";
 import type { Applier } from "./replication/apply-queue.ts";
 import type { Driver } from "./replication/driver.ts";
@@ -32,8 +31,7 @@ export interface EntryApplierOptions {
   readonly storage: Pick<RaftStorage, "setApplied">;
   readonly cluster: Pick<ClusterService, "changes" | "leadership" | "versions">;
   readonly elections: Pick<Elections, "campaignIfAlone">;
-  readonly repair: Pick<Repair, "files">;
-  readonly proposer: Pick<Proposer, "isOfEarlierRun" | "releaseHeld">;
+  readonly proposer: Pick<Proposer, "releaseHeld">;
   readonly alarms: Pick<AlarmRaiser, "applied">;
   readonly consistency: Pick<Consistency, "entry">;
   /** For each kind of entry, the listener to call after such an entry is applied successfully. */
@@ -150,14 +148,13 @@ export class EntryApplier implements Applier {
     if (operation.kind === "memberAttributesSet") this.#options.negotiation.reloadRecord();
     if (outcome instanceof EtcdError) return;
     if (operation.kind === "txn") return void (this.operations.txns += 1);
-    const { state, cluster, proposer, alarms, repair, listeners } = this.#options;
+    const { state, cluster, proposer, alarms, listeners } = this.#options;
     if (operation.kind === "compaction") state.current.compactionWorker.wake();
     else if (operation.kind === "v2FromEtcd" && operation.isWrite) this.#warnOfV2();
     else if (operation.kind === "downgradeInfoSet") cluster.versions.wake();
     else if (operation.kind === "clusterVersionSet") proposer.releaseHeld();
     else if (operation.kind === "alarm") {
-      if (proposer.isOfEarlierRun(header)) repair.files.recheckSpaceAlarm();
-      else alarms.applied(operation.alarm);
+      alarms.applied(operation.alarm, header);
       // The reported size counts only committed changes, and it must explain the alarm at once.
       const { action, alarm } = operation.alarm;
       if (action === AlarmAction.ACTIVATE && alarm === AlarmType.NOSPACE)

@@ -49,7 +49,7 @@ export interface Feature<Service = unknown> {
 /** Health findings, and who may read them. Public findings are faults, and appear on /readyz. */
 export type Findings =
   | { readonly shownTo: "anyone"; readonly list: () => readonly MemberFault[] }
-  | { readonly shownTo: "user" | "root"; readonly list: () => readonly Finding[] };
+  | { readonly shownTo: "user" | "root"; readonly list: (isRoot: boolean) => readonly Finding[] };
 
 export interface Ports {
   readonly leases: LeasePort;

@@ -102,7 +102,7 @@ export class Runner {
       failed: (error) => stateRepair.repairOrFail(error),
     });
     state.onReplaced((replacement) => this.#storeReplaced(replacement));
-    proposer.onQuotaExceeded = () => alarms.noSpace();
+    proposer.onQuotaExceeded = (costBytes) => alarms.noSpace(costBytes);
     stateRepair.onResync = (id) => snapshots.resync(id);
     stateRepair.onResumed = () => loop.storeCaughtUp();
     cluster.onRemoved = () => {

@@ -338,7 +338,7 @@ test("health: only one member's smaller quota is used up → its flag, and no co
     );
   assert.match(
     await causeOf(fakes, { get }),
-    /Next: restart it with --quota-backend-bytes=1000000,/,
+    /Next: restart it with --quota-backend-bytes=1000000;/,
   );
   assert.match(await causeOf(fakes), /compaction/);
 });

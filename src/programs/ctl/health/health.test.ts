@@ -148,11 +148,11 @@ test("health: with two of three down, reports unavailable and how many must retu
   assert.ok(problems.some((problem) => problem.startsWith("b: it has no leader")));
 });
 
-test("health: an alarm makes the cluster unavailable despite quorum, and gives advice", async () => {
+test("health: NOSPACE with a quorum → the cluster is degraded, with advice", async () => {
   const alarms = [{ memberId: 2n, alarm: "nospace" }] as const;
   const full = but("b", { inUseBytes: 1_000_000, isOld: true });
   const { verdict, failureTolerance, problems, rows } = await found(full, alarms);
-  assert.deepEqual({ verdict, failureTolerance }, { verdict: "unavailable", failureTolerance: 1 });
+  assert.deepEqual({ verdict, failureTolerance }, { verdict: "degraded", failureTolerance: 1 });
   assert.deepEqual(rows[1]?.alarms, ["NOSPACE"]);
   assert.match(problems.join("\n"), /^b: alarm NOSPACE: the storage quota is used up.*compaction/);
 });

@@ -4,10 +4,11 @@ import { fakeLogger } from "#fakes";
 import type { ApplyResponse } from "#apply";
 import { errors } from "#errors";
 import { AlarmAction, type AlarmMember, AlarmType, type RaftOperation } from "#wire";
+import { MemoryBackend } from "../../../../../test/support/fakes/memory-backend.ts";
 import { AlarmRaiser } from "./alarm-raiser.ts";
 import type { Waiter } from "../common/types.ts";
 
-function setUp() {
+function setUp(backend = new MemoryBackend()) {
   const proposed: { operation: RaftOperation; waiter: Waiter<ApplyResponse> }[] = [];
   const lines: string[] = [];
   const alarms = { isCapped: false, rows: [] as AlarmMember[] };
@@ -19,7 +20,6 @@ function setUp() {
     },
     list: () => alarms.rows,
   };
-  const backend = { overlayBytes: 10, sizeBytes: () => ({ total: 90, inUse: 90 }) };
   const compactionWorker = { isFreeingSpace: false };
   const raiser = new AlarmRaiser({
     id: 1n,
@@ -82,40 +82,33 @@ test("AlarmRaiser: corruption raises this member's CORRUPT, even if another memb
   assert.equal(proposed.length, 2);
 });
 
-// Regression: disk space came back before the alarm was applied, and the alarm then stayed.
-test("AlarmRaiser: a NOSPACE in flight when disk space returns is awaited, then cleared (QU-02)", () => {
-  const { proposed, alarms, raiser } = setUp();
+test("AlarmRaiser: NOSPACE from an operator → remembered over a restart, until it is disarmed", () => {
+  const backend = new MemoryBackend();
+  const { raiser } = setUp(backend);
+  const alarm = { action: AlarmAction.ACTIVATE, memberId: 1n, alarm: AlarmType.NOSPACE };
+  const isManualAfter = (change: object, memberPrefix = 1): boolean => {
+    raiser.applied({ ...alarm, ...change }, { memberPrefix });
+    return setUp(backend).raiser.isManual(1n);
+  };
+  assert.equal(isManualAfter({}), false);
+  assert.equal(isManualAfter({ isManual: true }), true);
+  assert.equal(isManualAfter({}), true, "the member's own proposal was committed late");
+  assert.equal(isManualAfter({ action: AlarmAction.DEACTIVATE }), false);
+  assert.equal(isManualAfter({}, 2), true, "raised through an etcd member");
+});
+
+test("AlarmRaiser: NOSPACE is not cleared while a proposal to raise it is in flight (QU-02)", () => {
+  const { proposed, raiser } = setUp();
   raiser.diskLow(false);
-  assert.equal(raiser.diskRecovered(), false);
-  alarms.rows = [{ memberId: 1n, alarm: AlarmType.NOSPACE }];
+  raiser.clearNoSpace(1n, "there is room");
+  assert.equal(proposed.length, 1);
   proposed[0]?.waiter.done({ kind: "leaseCheckpoint" });
-  assert.equal(raiser.diskRecovered(), false);
+  raiser.clearNoSpace(1n, "there is room");
   const alarm = { action: AlarmAction.DEACTIVATE, memberId: 1n, alarm: AlarmType.NOSPACE };
   assert.deepEqual(proposed[1]?.operation, { kind: "alarm", alarm });
-  alarms.rows = [];
-  proposed[1]?.waiter.done({ kind: "leaseCheckpoint" });
-  assert.equal(raiser.diskRecovered(), true);
 });
 
-// Regression: a member that restarted under NOSPACE with free disk space went on to clear every
-// alarm that the quota raised.
-test("AlarmRaiser: free disk space does not clear a NOSPACE raised by the quota (QU-02)", () => {
-  const { proposed, alarms, raiser } = setUp();
-  assert.equal(raiser.diskRecovered(), true);
-  raiser.noSpace();
-  assert.equal(raiser.diskRecovered(), true);
-  alarms.rows = [{ memberId: 1n, alarm: AlarmType.NOSPACE }];
-  proposed[0]?.waiter.done({ kind: "leaseCheckpoint" });
-  assert.equal(raiser.diskRecovered(), true);
-  assert.equal(proposed.length, 1);
-  alarms.rows = [];
-  raiser.diskLow(false);
-  alarms.rows = [{ memberId: 1n, alarm: AlarmType.NOSPACE }];
-  proposed[1]?.waiter.done({ kind: "leaseCheckpoint" });
-  assert.equal(raiser.diskRecovered(), false, "the disk's own");
-});
-
-test("AlarmRaiser: NOSPACE for a full disk can switch between member-scoped and cluster-wide, but NOSPACE for the quota cannot", () => {
+test("AlarmRaiser: NOSPACE for a full disk can switch between member-scoped and cluster-wide, but an operator's cannot", () => {
   const { proposed, alarms, raiser } = setUp();
   const raised = (): unknown => {
     const last = proposed.pop();
@@ -133,6 +126,8 @@ test("AlarmRaiser: NOSPACE for a full disk can switch between member-scoped and 
   assert.deepEqual(looks, [["cleared", true], "nothing", false, "nothing", ["cleared", true]]);
   raiser.noSpace();
   assert.equal(raised(), false);
+  const byHand = { action: AlarmAction.ACTIVATE, memberId: 1n, alarm: AlarmType.NOSPACE };
+  raiser.applied({ ...byHand, isManual: true }, { memberPrefix: 1 });
   raiser.diskLow(true);
   assert.equal(raised(), "nothing");
 });

@@ -2,15 +2,24 @@
 import { type AlarmSet, isSuccessor } from "#alarm";
 import type { Backend } from "#backend";
 import type { LogFields, Logger } from "#io";
-import { AlarmAction, type AlarmMember, type AlarmRequest, AlarmType } from "#wire";
+import {
+  AlarmAction,
+  type AlarmMember,
+  type AlarmRequest,
+  AlarmType,
+  type RaftRequestHeader,
+} from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
+
+/** The row in table `local` that lists the members for which an operator has raised NOSPACE. */
+const MANUAL_KEY = Buffer.from("manual-nospace");
 
 export interface AlarmRaiserOptions {
   readonly id: bigint;
   readonly state: {
     readonly current: {
       readonly alarmSet: Pick<AlarmSet, "isCapped" | "list">;
-      readonly backend: Pick<Backend, "overlayBytes" | "sizeBytes">;
+      readonly backend: Pick<Backend, "delete" | "get" | "overlayBytes" | "put" | "sizeBytes">;
       readonly compactionWorker: { readonly isFreeingSpace: boolean };
       readonly quota: { readonly limitBytes: number };
     };
@@ -23,24 +32,25 @@ export class AlarmRaiser {
   readonly #options: AlarmRaiserOptions;
   /** Alarms with a proposal in flight, keyed by type and member. */
   readonly #raising = new Set<string>();
+  #manual: Set<bigint>;
   /**
-   * Whether NOSPACE was last raised for the quota or by hand, rather than for a full disk. Only an
-   * operator may disarm such an alarm, as in etcd.
+   * If this member last raised NOSPACE for the quota or the key index, the cost of the write that
+   * did not fit. Undefined if it was for the disk. After a restart, the cause is unknown.
    */
-  #needsOperator = false;
-  /** Whether a proposal to raise NOSPACE for a full disk failed, but may still be committed. */
-  #mayRaiseLate = false;
+  refusedBytes: number | undefined = 0;
 
   constructor(options: AlarmRaiserOptions) {
     this.#options = options;
+    const saved = options.state.current.backend.get("local", MANUAL_KEY)?.toString();
+    this.#manual = new Set(saved?.split(" ").map(BigInt));
   }
 
-  /** Raises NOSPACE because the store is over its quota, unless a compaction is running. */
-  noSpace(): void {
+  /** Raises NOSPACE because a write does not fit the quota, unless a compaction is running. */
+  noSpace(costBytes = 0): void {
     const { backend, compactionWorker, quota } = this.#options.state.current;
-    // A slow member must not raise the alarm again after an operator has compacted and disarmed.
+    // A slow member must not raise the alarm again after a compaction has cleared it.
     if (compactionWorker.isFreeingSpace) return;
-    this.#usedUp("the space quota is used up", {
+    this.#usedUp("the space quota is used up", costBytes, {
       "quota-size-bytes": quota.limitBytes,
       "in-use-bytes": backend.sizeBytes().inUse + backend.overlayBytes,
     });
@@ -48,17 +58,17 @@ export class AlarmRaiser {
 
   /** Raises NOSPACE because the key index, leases and v2 keys have used up their memory budget. */
   noMemory(budgetBytes: number, stateBytes: number): void {
-    this.#usedUp("keys, revisions and leases have used up their share of the memory limit", {
+    this.#usedUp("keys, revisions and leases have used up their share of the memory limit", 0, {
       "state-limit-bytes": budgetBytes,
       "state-bytes": stateBytes,
     });
   }
 
-  #usedUp(cause: string, fields: LogFields): void {
+  #usedUp(cause: string, costBytes: number, fields: LogFields): void {
     const { id, state, logger } = this.#options;
     if (this.#isRaising(AlarmType.NOSPACE, id) || state.current.alarmSet.isCapped) return;
     logger.warn(`${cause}; raising the NOSPACE alarm`, fields);
-    this.#needsOperator = true;
+    this.refusedBytes = costBytes;
     this.#raise({ memberId: id, alarm: AlarmType.NOSPACE });
   }
 
@@ -70,9 +80,9 @@ export class AlarmRaiser {
     const { id } = this.#options;
     const known = this.#noSpaceRow;
     if (this.#isRaising(AlarmType.NOSPACE, id)) return;
-    if (known !== undefined && (this.#needsOperator || (known.isScoped ?? false) === isScoped))
+    if (known !== undefined && (this.isManual(id) || (known.isScoped ?? false) === isScoped))
       return;
-    this.#needsOperator = false;
+    this.refusedBytes = undefined;
     const alarm = { memberId: id, alarm: AlarmType.NOSPACE };
     const raise = (): void => this.#raise({ ...alarm, isScoped });
     // Clear any cluster-wide NOSPACE first, even one that is not applied here yet: etcd members do
@@ -82,19 +92,34 @@ export class AlarmRaiser {
   }
 
   /**
-   * Tracks whether this member's NOSPACE alarm was raised by hand. Called for each applied alarm
-   * entry, except those that this member proposed before a restart.
+   * Records who raised NOSPACE. A member raises it only for itself, so an entry from another member
+   * comes from an operator, even if that member's release does not mark it.
    */
-  applied({ action, alarm, memberId }: AlarmRequest): void {
-    const isOwn = alarm === AlarmType.NOSPACE && memberId === this.#options.id;
-    if (!isOwn || this.#isRaising(alarm, memberId)) return;
-    if (action === AlarmAction.DEACTIVATE) this.#needsOperator = false;
-    if (action === AlarmAction.ACTIVATE && !this.#mayRaiseLate) this.#needsOperator = true;
+  applied(request: AlarmRequest, { memberPrefix }: Pick<RaftRequestHeader, "memberPrefix">): void {
+    const { action, alarm, memberId, isManual = false } = request;
+    if (alarm !== AlarmType.NOSPACE || action === AlarmAction.GET) return;
+    if (action === AlarmAction.DEACTIVATE) this.#manual.delete(memberId);
+    else if (isManual || memberPrefix !== Number(memberId & 0xffffn)) this.#manual.add(memberId);
+    this.#saveManual();
   }
 
-  /** Whether this member has a NOSPACE alarm that only an operator can clear. */
-  get needsOperator(): boolean {
-    return this.#needsOperator && this.hasNoSpace;
+  /** A snapshot does not say who raised its alarms, so what this member knows is carried over. */
+  storeReplaced(): void {
+    const alarms = this.#options.state.current.alarmSet.list();
+    const raised = alarms.filter(({ alarm }) => alarm === AlarmType.NOSPACE);
+    this.#manual = this.#manual.intersection(new Set(raised.map(({ memberId }) => memberId)));
+    if (this.#manual.size > 0) this.#saveManual();
+  }
+
+  #saveManual(): void {
+    const { backend } = this.#options.state.current;
+    if (this.#manual.size === 0) backend.delete("local", MANUAL_KEY);
+    else backend.put("local", MANUAL_KEY, Buffer.from([...this.#manual].join(" ")));
+  }
+
+  /** Whether an operator raised NOSPACE for this ID. Only an operator may then clear it. */
+  isManual(memberId: bigint): boolean {
+    return memberId === 0n || this.#manual.has(memberId);
   }
 
   /** Whether this member's NOSPACE alarm is active. */
@@ -108,22 +133,12 @@ export class AlarmRaiser {
     return state.current.alarmSet.list().find(isOwn);
   }
 
-  /**
-   * Proposes to clear the NOSPACE alarm that was raised for a full disk. Call it until it returns
-   * true, which means that the alarm is gone or that only an operator may clear it.
-   */
-  diskRecovered(): boolean {
-    const { id } = this.#options;
-    if (this.#needsOperator) return true;
-    // Do not report the alarm as cleared while a proposal in flight could still activate it.
-    if (this.#isRaising(AlarmType.NOSPACE, id)) return false;
-    if (!this.hasNoSpace) return true;
-    this.#clearNoSpace(id);
-    return false;
-  }
-
-  #clearNoSpace(id: bigint): void {
-    this.#propose(AlarmAction.DEACTIVATE, { memberId: id, alarm: AlarmType.NOSPACE });
+  /** Proposes to clear a member's NOSPACE alarm, unless a proposal for it is in flight. */
+  clearNoSpace(memberId: bigint, why: string): void {
+    if (this.#isRaising(AlarmType.NOSPACE, memberId)) return;
+    const fields = { "member-id": memberId.toString(16) };
+    this.#options.logger.info(`${why}; clearing the NOSPACE alarm`, fields);
+    this.#propose(AlarmAction.DEACTIVATE, { memberId, alarm: AlarmType.NOSPACE });
   }
 
   /** Clears the alarms that `removed` members left behind. The leader calls it regularly. */
@@ -202,12 +217,7 @@ export class AlarmRaiser {
       settled();
       onApplied?.();
     };
-    const isOfDisk = alarm.alarm === AlarmType.NOSPACE && !this.#needsOperator;
-    const refused = (): void => {
-      this.#mayRaiseLate ||= isOfDisk && action === AlarmAction.ACTIVATE;
-      settled();
-    };
-    const waiter = { done, refused };
+    const waiter = { done, refused: settled };
     this.#options.proposer.propose({ kind: "alarm", alarm: { action, ...alarm } }, waiter);
   }
 }

@@ -18,9 +18,6 @@ function setUp(before: Pick<RepairEvent, "kind">[] = []) {
   };
   const state = {
     hasQuota: true,
-    hasAlarm: false,
-    needsOperator: false,
-    isCleared: true,
     isAlone: false,
     isDispensable: false,
     done: [] as string[],
@@ -32,17 +29,7 @@ function setUp(before: Pick<RepairEvent, "kind">[] = []) {
     replicas: { includesSelf: false },
     raft,
     alarms: {
-      get hasNoSpace() {
-        return state.hasAlarm;
-      },
       diskLow: (isScoped: boolean) => void state.done.push(isScoped ? "raise for one" : "raise"),
-      diskRecovered: () => {
-        state.done.push("clear");
-        return state.isCleared;
-      },
-      get needsOperator() {
-        return state.needsOperator;
-      },
     },
     hasQuota: () => state.hasQuota,
     isDispensable: () => state.isDispensable,
@@ -62,32 +49,17 @@ function setUp(before: Pick<RepairEvent, "kind">[] = []) {
   return { monitor, raft, space, state, check };
 }
 
-test("DiskMonitor: a nearly full disk raises NOSPACE and logs one event, and free space clears it (QU-02)", async () => {
-  const { monitor, space, check, state } = setUp();
-  assert.deepEqual(await check(), []);
+test("DiskMonitor: a nearly full disk raises NOSPACE and logs one event, and so does free space (QU-02)", async () => {
+  const { monitor, space, check } = setUp();
+  assert.equal(monitor.hasSpace, false, "it is not measured yet");
+  assert.deepEqual([await check(), monitor.hasSpace], [[], true]);
   space.freeBytes = GIB / 2;
   assert.deepEqual(await check(), ["space", "raise"]);
   assert.deepEqual(await check(), ["raise"], "the alarm may have been refused");
+  space.freeBytes = 1.4 * GIB;
+  assert.deepEqual([await check(), monitor.hasSpace], [[], false]);
   space.freeBytes = 2 * GIB;
-  assert.deepEqual(await check(), ["space recovered"]);
-  state.isCleared = false;
-  monitor.tick(0);
-  state.isCleared = true;
-  monitor.tick(50);
-  monitor.tick(10_050);
-  monitor.tick(10_100);
-  assert.deepEqual(state.done.splice(0), ["clear", "clear", "clear"], "until it stays gone");
-  space.freeBytes = 0;
-  state.hasQuota = false;
-  await check();
-  space.freeBytes = 2 * GIB;
-  assert.deepEqual(
-    await check(),
-    ["space recovered"],
-    "the quota is used up as well: not its alarm",
-  );
-  monitor.tick(200);
-  assert.deepEqual(state.done, []);
+  assert.deepEqual([await check(), monitor.hasSpace], [["space recovered"], true]);
   monitor.close();
 });
 
@@ -106,80 +78,9 @@ test("DiskMonitor: if a quorum remains without this member, its NOSPACE alarm ap
   monitor.close();
 });
 
-test("DiskMonitor: the disk is the only cause of NOSPACE if free space would clear it, whatever its scope", async () => {
-  const { monitor, space, check, state } = setUp();
-  await check();
-  assert.equal(monitor.isOnlyCause, false, "it has space");
-  space.freeBytes = 0;
-  assert.deepEqual(await check(), ["space", "raise"]);
-  assert.equal(monitor.isOnlyCause, true);
-  state.hasQuota = false;
-  assert.equal(monitor.isOnlyCause, false, "the quota is used up as well");
-  Object.assign(state, { hasQuota: true, needsOperator: true });
-  assert.equal(monitor.isOnlyCause, false, "a write has exceeded the quota");
-  monitor.close();
-});
-
-test("DiskMonitor: an alarm from before a restart is cleared when there is space (QU-02)", async () => {
-  const { monitor, check, state } = setUp([
-    { kind: "space recovered" },
-    { kind: "space" },
-    { kind: "damage" },
-  ]);
+test("DiskMonitor: space was low before a restart → its return is logged (QU-02)", async () => {
+  const { monitor, check } = setUp([{ kind: "space recovered" }, { kind: "space" }]);
   assert.deepEqual(await check(), ["space recovered"]);
-  monitor.tick(0);
-  assert.deepEqual(state.done, ["clear"]);
-  monitor.close();
-});
-
-// Regression: the disk was too full to write the event log, and the process exited.
-test("DiskMonitor: an alarm from before a restart is cleared even if the event log lacks it (QU-02)", async () => {
-  const { monitor, check, state } = setUp();
-  state.hasAlarm = true;
-  assert.deepEqual(await check(), ["space recovered"]);
-  monitor.tick(0);
-  assert.deepEqual(state.done, ["clear"]);
-  monitor.close();
-});
-
-// Regression: the alarm was proposed just before the restart, and committed late for lack of a
-// leader.
-test("DiskMonitor: a NOSPACE alarm proposed before a restart and applied after the first disk check is cleared (QU-02)", async () => {
-  const { monitor, space, check, state } = setUp();
-  assert.deepEqual(await check(), []);
-  state.hasAlarm = true;
-  monitor.oldAlarm();
-  monitor.tick(0);
-  assert.deepEqual(state.done.splice(0), ["clear"]);
-  space.freeBytes = 0;
-  await check();
-  monitor.oldAlarm();
-  monitor.tick(50);
-  assert.deepEqual(state.done, [], "the disk is full");
-  monitor.close();
-});
-
-// Regression: every alarm in the first ten seconds, even for an exceeded quota, was treated as one
-// from before the restart.
-test("DiskMonitor: an alarm raised for another reason stays although there is space (QU-02)", async () => {
-  const { monitor, check, state } = setUp();
-  assert.deepEqual(await check(), []);
-  state.hasAlarm = true;
-  monitor.tick(0);
-  assert.deepEqual(state.done, []);
-  monitor.close();
-});
-
-// Regression (seed 2617): a leader logged the alarm and died of its full disk. After 15 s without a
-// leader the alarm committed, but the monitor had stopped watching and never cleared it.
-test("DiskMonitor: keeps clearing NOSPACE, which may commit late, until there has been a leader for ten seconds (QU-02)", async () => {
-  const { monitor, raft, check, state } = setUp([{ kind: "space" }]);
-  raft.leader = 0n;
-  assert.deepEqual(await check(), ["space recovered"]);
-  for (const nowMs of [0, 5_000, 15_000]) monitor.tick(nowMs);
-  raft.leader = 1n;
-  for (const nowMs of [15_050, 25_000, 25_050, 25_100]) monitor.tick(nowMs);
-  assert.equal(state.done.length, 6, "not after ten seconds under a leader");
   monitor.close();
 });
 

@@ -3,7 +3,6 @@
  * leadership transfer.
  */
 import { DiskSpace, type EventLog, type RepairEvent } from "#integrity";
-import { NONE } from "#raft";
 import type { Disk, DiskSpaceFound, Timers } from "#io";
 import type { AlarmRaiser } from "../cluster/alarm-raiser.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
@@ -25,21 +24,14 @@ const RETRY_ELECTION_TIMEOUTS = 2;
  * otherwise keep passing leadership around.
  */
 const TRANSFER_INTERVAL_MS = 60_000;
-/**
- * How long to keep clearing NOSPACE after disk space has recovered, counting only time with a
- * leader. Clearing it once is not enough: a proposal to raise the alarm may have timed out and
- * still be committed later.
- */
-const LATE_ALARM_MS = 10_000;
-const WITHIN_LIMITS = ", and the store is within its quota and the memory limit";
 
 export interface DiskMonitorOptions {
   readonly disk: Pick<Disk, "space">;
   readonly paths: readonly string[];
   readonly timers: Timers;
   readonly raft: Pick<RaftStatus, "committed" | "heldSinceMs" | "isLeader" | "leader" | "ownMatch">;
-  readonly alarms: Pick<AlarmRaiser, "hasNoSpace" | "needsOperator" | "diskLow" | "diskRecovered">;
-  /** Whether the store is within its quota and memory. If not, NOSPACE must not be cleared. */
+  readonly alarms: Pick<AlarmRaiser, "diskLow">;
+  /** Whether the store is within its quota and memory. If not, NOSPACE must stop all puts. */
   readonly hasQuota: () => boolean;
   /** Whether a quorum remains if this member can accept no more writes. */
   readonly isDispensable: () => boolean;
@@ -61,12 +53,7 @@ export class DiskMonitor {
   readonly #options: DiskMonitorOptions;
   readonly #space: DiskSpace;
   #isLow: boolean;
-  /** Whether the last check found enough free space. */
   #hasSpace = false;
-  /** Whether the NOSPACE alarm is being cleared. */
-  #isClearing = false;
-  /** Since when the NOSPACE alarm has been absent while there was a leader. */
-  #goneSinceMs: number | undefined;
   #transferredAtMs = Number.NEGATIVE_INFINITY;
   #nowMs = 0;
   /** The local durable index at the last tick, and since when it has been stalled there. */
@@ -94,29 +81,15 @@ export class DiskMonitor {
     return this.#isLow;
   }
 
-  /** Whether the disk is nearly full, and free space there is all that NOSPACE needs to clear. */
-  get isOnlyCause(): boolean {
-    const { alarms, hasQuota } = this.#options;
-    return this.#isLow && !alarms.needsOperator && hasQuota();
+  /** Whether the disks have been measured, and have enough space to clear NOSPACE. */
+  get hasSpace(): boolean {
+    return this.#hasSpace;
   }
 
   /** Called several times a second. */
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    if (this.#isClearing) this.#clear(nowMs);
     this.#watchLeader(nowMs);
-  }
-
-  #clear(nowMs: number): void {
-    const { alarms, raft } = this.#options;
-    // Restart the wait if there is no leader: a proposal to raise the alarm could stay uncommitted
-    // until a leader is elected.
-    if (!alarms.diskRecovered() || raft.leader === NONE) {
-      this.#goneSinceMs = undefined;
-      return;
-    }
-    this.#goneSinceMs ??= nowMs;
-    this.#isClearing = nowMs - this.#goneSinceMs < LATE_ALARM_MS;
   }
 
   #watchLeader(nowMs: number): void {
@@ -185,7 +158,6 @@ export class DiskMonitor {
       ? "the NOSPACE alarm is raised for this member only; a quorum of the others has space"
       : "the NOSPACE alarm is raised: writes that need space are rejected";
     this.#hasSpace = false;
-    this.#isClearing = false;
     if (!this.#isLow) {
       this.#isLow = true;
       eventLog.note({
@@ -204,36 +176,15 @@ export class DiskMonitor {
     if (isMemberScoped && raft.isLeader && this.#mayTransfer) this.#transferLeadership();
   }
 
-  /**
-   * Clears a stale NOSPACE alarm, which was proposed before a restart but committed only after the
-   * first disk check had found enough space.
-   */
-  oldAlarm(): void {
-    const { alarms, hasQuota } = this.#options;
-    if (this.#hasSpace && alarms.hasNoSpace) this.#startClearing(hasQuota());
-  }
-
-  #startClearing(isOurs: boolean): void {
-    this.#isClearing = isOurs;
-    this.#goneSinceMs = undefined;
-  }
-
   #onSpaceRecovered(): void {
-    const { hasQuota, eventLog, alarms } = this.#options;
     this.#hasSpace = true;
-    if (!this.#isLow && (!alarms.hasNoSpace || alarms.needsOperator)) return;
-    const wasLow = this.#isLow;
+    if (!this.#isLow) return;
     this.#isLow = false;
-    const isOurs = hasQuota() && !alarms.needsOperator;
-    this.#startClearing(isOurs);
-    eventLog.note({
+    this.#options.eventLog.note({
       kind: "space recovered",
-      found: wasLow ? "the disk has free space again" : "NOSPACE was raised before this start",
-      why: `free space is at least 1.5 times the reserve${isOurs ? WITHIN_LIMITS : ""}`,
-      done: isOurs
-        ? "the NOSPACE alarm is cleared"
-        : "the NOSPACE alarm stays: the quota or the memory limit is reached, or it was raised " +
-          "by hand",
+      found: "the disk has free space again",
+      why: "free space is at least 1.5 times the reserve",
+      done: "the NOSPACE alarm is cleared, unless it has another cause",
     });
   }
 }

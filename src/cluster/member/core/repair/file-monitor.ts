@@ -20,6 +20,7 @@ import type { CurrentState } from "../store/state-ref.ts";
 import type { ClusterMember } from "../common/types.ts";
 import { IGNORE_RESULT } from "../common/waiter.ts";
 import { DiskMonitor, type DiskMonitorOptions } from "./disk-monitor.ts";
+import { SpaceAlarmClearer } from "./space-alarm-clearer.ts";
 import type { StateRepair } from "./state-repair.ts";
 import type { MemberEnvironment } from "../common/environment.ts";
 
@@ -27,11 +28,11 @@ import type { MemberEnvironment } from "../common/environment.ts";
 const SAVE_PEERS_RETRY_MS = 10_000;
 
 export interface FileMonitorOptions extends MemberEnvironment {
-  readonly state: CurrentState<"alarmSet" | "backend" | "machine" | "quota">;
+  readonly state: CurrentState<"alarmSet" | "backend" | "machine" | "quota" | "stateBytes">;
   readonly raft: DiskMonitorOptions["raft"];
   readonly cluster: Pick<ClusterService, "tryTransferLeadership" | "voters">;
   readonly network: Pick<PeerNetwork, "connectedSinceMs">;
-  readonly proposer: Pick<Proposer, "memoryLimit" | "propose">;
+  readonly proposer: Pick<Proposer, "propose">;
   readonly alarms: AlarmRaiser;
   readonly replicas: DiskMonitorOptions["replicas"];
   readonly releaser: Pick<LogReleaser, "discardUnreadable">;
@@ -48,6 +49,7 @@ export class FileMonitor {
   readonly scrubber: Scrubber;
   readonly #options: FileMonitorOptions;
   readonly #disk: DiskMonitor;
+  readonly #spaceAlarms: SpaceAlarmClearer;
   #savedMembers: readonly ClusterMember[] | undefined;
   #savedIncarnation: string | undefined;
   #isSavingMembers = false;
@@ -55,7 +57,7 @@ export class FileMonitor {
 
   constructor(options: FileMonitorOptions) {
     this.#options = options;
-    const { state, cluster, proposer, stateRepair, paths, settings, clock } = options;
+    const { state, cluster, stateRepair, paths, settings } = options;
     this.scrubber = new Scrubber({
       ...options,
       backend: () => state.current.backend,
@@ -68,22 +70,28 @@ export class FileMonitor {
       ...options,
       paths: [paths.wal, paths.store],
       hasQuota: () =>
-        !cluster.voters.includes(options.id) ||
-        (state.current.quota.admits(1, clock.monotonicMs()) &&
-          proposer.memoryLimit?.isStateFull !== true),
+        options.alarms.hasNoSpace && state.current.alarmSet.isCapped
+          ? this.#spaceAlarms.hasRoom
+          : this.#hasRoom(0, 1),
       isDispensable: () => this.#isDispensable(),
       tryTransferLeadership: () => cluster.tryTransferLeadership(),
       isAlone: () => stateRepair.isAlone,
       electionTimeoutMs: settings.electionTimeoutMs,
     });
+    this.#spaceAlarms = new SpaceAlarmClearer({
+      ...options,
+      hasDiskSpace: () => this.#disk.hasSpace,
+      hasRoom: (costBytes, share) => this.#hasRoom(costBytes, share),
+    });
   }
 
-  /**
-   * Clears this member's NOSPACE alarm if it is stale. Called when an entry or a snapshot may have
-   * delivered an alarm that was proposed before a restart.
-   */
-  recheckSpaceAlarm(): void {
-    this.#disk.oldAlarm();
+  /** Whether the quota and the key index allow a write. They do not bind a learner. */
+  #hasRoom(costBytes: number, share: number): boolean {
+    const { id, state, cluster, settings, clock } = this.#options;
+    if (!cluster.voters.includes(id)) return true;
+    const { quota, stateBytes } = state.current;
+    const fitsMemory = stateBytes < share * (settings.memory?.state ?? Infinity);
+    return fitsMemory && quota.admits(Math.max(1, costBytes), clock.monotonicMs(), share);
   }
 
   /**
@@ -128,6 +136,7 @@ export class FileMonitor {
   tick(nowMs: number): void {
     const { raft, alarms, state } = this.#options;
     this.#disk.tick(nowMs);
+    this.#spaceAlarms.tick(nowMs);
     if (raft.isLeader) alarms.clearRemoved(state.current.machine.removedMembers);
     if (nowMs >= this.#saveAtMs) this.#saveMembers(nowMs);
   }
@@ -165,7 +174,8 @@ export class FileMonitor {
 
   /** Whether that disk is the only cause of this member's NOSPACE alarm. */
   get isDiskOnlyCause(): boolean {
-    return this.#disk.isOnlyCause;
+    const { id, alarms } = this.#options;
+    return this.#disk.isLow && !alarms.isManual(id) && this.#spaceAlarms.hasRoom;
   }
 
   get storeDiskSpace(): DiskSpaceFound | undefined {

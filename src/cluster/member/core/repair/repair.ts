@@ -208,7 +208,7 @@ export class Repair {
 
   storeReplaced(): void {
     this.#options.stateRepair.storeReplaced();
-    this.files.recheckSpaceAlarm();
+    this.#options.alarms.storeReplaced();
   }
 
   /** Closes the repair components. `stopped` resolves once Raft has stopped. */

@@ -84,13 +84,6 @@ test("Proposer: queues an entry with a new request ID and wakes the driver", () 
   const first = ids?.[0]?.sequence as number;
   assert.equal(ids?.[1]?.sequence, first + 1);
   assert.equal(Math.floor(first / 256), WALL_MS % 2 ** 40, "an earlier run's do not come again");
-  const isEarlier = (header: object) =>
-    proposer.isOfEarlierRun({ ...(ids?.[0] as RaftRequestHeader), ...header });
-  assert.equal(isEarlier({}), false);
-  assert.equal(isEarlier({ sequence: first - 1 }), true);
-  assert.equal(isEarlier({ sequence: first + 1 }), false);
-  assert.equal(isEarlier({ sequence: first + 2 }), true, "its clock was put back since");
-  assert.equal(isEarlier({ sequence: first - 1, memberPrefix: 1 }), false, "of another member");
 });
 
 test("Proposer: a request ID is 16 bits of the member ID followed by the sequence number", () => {

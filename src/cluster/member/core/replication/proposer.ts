@@ -18,7 +18,6 @@ import {
   marshalRaftRequest,
   type RaftOperation,
   type RaftRequest,
-  type RaftRequestHeader,
 } from "#wire";
 import type { ChangeObserver } from "../common/change-observer.ts";
 import type { Lifecycle } from "../common/lifecycle.ts";
@@ -69,7 +68,6 @@ const OVERDRAWN_SHARE = 1.25;
 export class Proposer {
   readonly #options: ProposerOptions;
   readonly #memberPrefix: number;
-  readonly #firstSequence: number;
   /** Request sequence number, below 2^48: Unix milliseconds (40 bits) and a counter, as in etcd. */
   #sequence: number;
   #isPaused = false;
@@ -77,7 +75,7 @@ export class Proposer {
   /** The number of proposals that were rejected before reaching Raft, or that timed out. */
   failed = 0;
   observer: ChangeObserver | undefined;
-  onQuotaExceeded: (() => void) | undefined;
+  onQuotaExceeded: ((costBytes: number) => void) | undefined;
   /** Whether automatic compaction is about to make room, so that writes may overdraw the quota. */
   mayFreeSpace: (() => boolean) | undefined;
   memoryLimit: MemoryLimit | undefined;
@@ -91,7 +89,6 @@ export class Proposer {
     this.#options = options;
     this.#memberPrefix = Number(options.id & 0xffffn);
     this.#sequence = (options.wallMs % 2 ** 40) * 256;
-    this.#firstSequence = this.#sequence;
   }
 
   /**
@@ -132,7 +129,7 @@ export class Proposer {
       const { quota } = state.current;
       if (this.replicas?.includesSelf !== true && !quota.admits(cost, nowMs)) {
         if (this.mayFreeSpace?.() !== true) {
-          this.onQuotaExceeded?.();
+          this.onQuotaExceeded?.(cost);
           return this.#refuse(waiter, errors.NoSpace);
         }
         awaitsSpace = !quota.admits(cost, nowMs, OVERDRAWN_SHARE);
@@ -204,15 +201,6 @@ export class Proposer {
   /** Built like etcd's request IDs: 16 bits of the member's id, then the sequence number. */
   newRequestId(): bigint {
     return (BigInt(this.#memberPrefix) << 48n) | BigInt(this.#nextSequence());
-  }
-
-  /**
-   * Whether this member proposed the request before its last restart. Works even if the clock,
-   * which seeds request IDs, has been set back since.
-   */
-  isOfEarlierRun({ memberPrefix, sequence }: RaftRequestHeader): boolean {
-    const isOfNow = sequence > this.#firstSequence && sequence <= this.#sequence;
-    return memberPrefix === this.#memberPrefix && !isOfNow;
   }
 
   #nextSequence(): number {

@@ -4,6 +4,7 @@ import type { CompactionFacts } from "#runbook";
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import { type CapacityFacts, capacityFindings } from "./findings.ts";
+import { PrefixSizes } from "./prefix-sizes.ts";
 import { SlowSyncs } from "./slow-syncs.ts";
 
 export interface MemberCapacity {
@@ -35,7 +36,8 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
       return { revision, isCompacted: compactRevision >= revision, compactsForSpace };
     },
   };
-  const facts = (): CapacityFacts => {
+  const prefixes = new PrefixSizes({ ...core, maintenancePacer: recovered.maintenancePacer });
+  const facts = (isRoot: boolean): CapacityFacts => {
     const space = disks.storeDiskSpace;
     const size = state.current.backend.sizeBytes();
     return {
@@ -43,6 +45,8 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
       place: owner.place,
       history: service.history,
       hasNoSpace: alarms.hasNoSpace,
+      isManual: alarms.isManual(core.id),
+      prefixes: isRoot ? prefixes.largest : undefined,
       isDiskOnlyCause: disks.isDiskOnlyCause,
       isReplica: core.replicas.includesSelf,
       store: { ...size, quotaBytes: state.current.quota.limitBytes },
@@ -62,10 +66,13 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
   return {
     service,
     stored: undefined,
-    tick: (nowMs) => syncs.tick(nowMs),
+    tick: (nowMs) => {
+      syncs.tick(nowMs);
+      prefixes.tick(alarms.hasNoSpace && !disks.isDiskOnlyCause);
+    },
     storeReplaced: undefined,
-    close: undefined,
-    findings: { shownTo: "user", list: () => capacityFindings(facts()) },
+    close: () => prefixes.close(),
+    findings: { shownTo: "user", list: (isRoot) => capacityFindings(facts(isRoot)) },
     metrics: undefined,
   };
 }

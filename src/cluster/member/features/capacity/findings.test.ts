@@ -57,9 +57,9 @@ test("capacity: NOSPACE although no limit is reached → commands that end it", 
   assert.deepEqual(commandsAt(true), [disarm]);
 });
 
-test("capacity: NOSPACE before the disk is measured → the disk is not said to have space", () => {
-  const problemWith = (disk: CapacityFacts["disk"]): string =>
-    findingsWith({ hasNoSpace: true, disk })[0]?.problem ?? "";
-  assert.match(problemWith(DISK), /its disk has space/);
-  assert.match(problemWith(undefined), /its free disk space is unknown/);
+test("capacity: NOSPACE for the quota → names the prefixes as text, and needs no disarm", () => {
+  const prefixes = [{ prefix: "/a\n/", bytes: 4_000 }];
+  const [found] = findingsWith({ hasNoSpace: true, store: { ...STORE, inUse: 5_000 }, prefixes });
+  assert.match(found?.problem ?? "", /"\/a\\n\/" 4\.0 kB/);
+  assert.deepEqual(found?.commands, ["holdfast ctl compaction --physical 5"]);
 });

@@ -2,9 +2,17 @@
  * Builds the health findings about limits that a member has reached or is near: its quota, disk and
  * memory. Pure.
  */
-import { humanBytes, MEMORY_WARNED_SHARE, NEARLY_USED_SHARE, secondsText } from "#base";
+import {
+  humanBytes,
+  quote,
+  bytesFromLatin1,
+  MEMORY_WARNED_SHARE,
+  NEARLY_USED_SHARE,
+  secondsText,
+} from "#base";
 import type { DiskSpaceFound } from "#io";
 import { diagnose, type Finding, type CompactionFacts, type Place, type SyncDelay } from "#runbook";
+import type { PrefixSize } from "./prefix-sizes.ts";
 
 /**
  * A disk is reported as nearly full when its free space is less than the store's size plus this
@@ -19,6 +27,10 @@ export interface CapacityFacts {
   readonly history: CompactionFacts;
   /** Whether this member's NOSPACE alarm is active. */
   readonly hasNoSpace: boolean;
+  /** Whether an operator raised it. */
+  readonly isManual?: boolean;
+  /** The largest key prefixes, if they are known and the reader may see keys. */
+  readonly prefixes?: readonly PrefixSize[] | undefined;
   /** Whether free disk space is all that the alarm needs to clear. */
   readonly isDiskOnlyCause?: boolean;
   readonly isReplica?: boolean;
@@ -59,12 +71,17 @@ export function capacityFindings(facts: CapacityFacts): Finding[] {
 }
 
 /**
- * A finding for each limit that would raise NOSPACE again. If there is none, one finding says that
- * the alarm only needs to be disarmed.
+ * A finding for each limit that would raise NOSPACE again. If there is none, one finding says who
+ * or what raised it.
  */
 function causesOfNoSpace(facts: CapacityFacts): Finding[] {
   const { name, place, history, store, isDiskLow, memory } = facts;
-  const about = { name, place, ...history };
+  const prefixes = facts.prefixes?.map(({ prefix, bytes }) => ({
+    prefix: quote(bytesFromLatin1(prefix)),
+    size: humanBytes(bytes),
+  }));
+  const clearsItself = facts.isManual === true ? undefined : (true as const);
+  const about = { name, place, ...history, prefixes, clearsItself };
   const share = store.quotaBytes === 0 ? 0 : store.inUse / store.quotaBytes;
   const found = [
     ...((memory?.stateShare ?? 0) > NEARLY_USED_SHARE ? [diagnose("key-index-full", about)] : []),
@@ -72,8 +89,8 @@ function causesOfNoSpace(facts: CapacityFacts): Finding[] {
     ...(isDiskLow ? [diagnose("disk-full", { name, place })] : []),
   ];
   if (found.length > 0) return found;
-  const unmeasured = facts.disk === undefined && ({ isDiskUnknown: true } as const);
-  return [diagnose("quota-exceeded", { ...about, percent: percentOf(share), ...unmeasured })];
+  if (facts.isManual === true) return [diagnose("nospace-raised-by-hand", { name })];
+  return [diagnose("quota-exceeded", { ...about, percent: percentOf(share) })];
 }
 
 function nearLimits(facts: CapacityFacts): Finding[] {
