@@ -52,6 +52,11 @@ function serverMetrics({ member, serverVersion }: MemberMetricsOptions): MetricS
       "The backend quota in bytes.",
       () => member.status().quotaBytes,
     ),
+    gauge(
+      "holdfast_backend_quota_used_bytes",
+      "What counts toward the storage quota: the records, without the unused parts of their pages.",
+      () => member.status().quotaUsedBytes,
+    ),
     {
       name: "etcd_debugging_server_alarms",
       help: "1 for each active alarm.",

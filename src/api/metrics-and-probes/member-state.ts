@@ -62,6 +62,7 @@ export class MemberStateReader {
         dbBytes: status.dbSizeBytes,
         inUseBytes: status.dbSizeInUseBytes,
         quotaBytes: status.quotaBytes,
+        quotaUsedBytes: status.quotaUsedBytes,
       },
       links: peers().map(
         ({ id, isActive, dialError, baseRoundTripMs, clockDifferenceSeconds }) => ({

@@ -38,6 +38,7 @@ export interface MemberStatus {
   readonly dbSizeBytes: number;
   readonly dbSizeInUseBytes: number;
   readonly quotaBytes: number;
+  readonly quotaUsedBytes: number;
 }
 
 /** The member's identity and its view of the cluster. All reads are local. */

@@ -180,6 +180,7 @@ class RunningMember implements CoreMember {
       dbSizeBytes: size.total,
       dbSizeInUseBytes: size.inUse,
       quotaBytes: state.current.quota.limitBytes,
+      quotaUsedBytes: state.current.quota.usedBytes,
     };
   }
 

@@ -43,12 +43,12 @@ export function withLargerQuota(finding: Finding, clusterReport: ClusterReport):
   const { state, member: name } = finding;
   if (state !== "quota-exceeded" || name === undefined) return finding;
   const { place, member } = clusterReport.members.find((one) => one.name === name)?.report ?? {};
-  const { quotaBytes = 0, inUseBytes = 0 } = member?.status ?? {};
+  const { quotaBytes = 0, inUseBytes = 0, quotaUsedBytes = inUseBytes } = member?.status ?? {};
   const voters = clusterReport.members.filter(({ isLearner }) => !isLearner);
   const largerQuota = Math.max(
     ...voters.map(({ report }) => report?.member?.status?.quotaBytes ?? 0),
   );
-  const fits = (quota: number): boolean => inUseBytes < NEARLY_USED_SHARE * quota;
+  const fits = (quota: number): boolean => quotaUsedBytes < NEARLY_USED_SHARE * quota;
   if (quotaBytes === 0 || fits(quotaBytes) || !fits(largerQuota)) return finding;
   return diagnose("quota-exceeded", {
     name,

@@ -68,6 +68,8 @@ const MEMBER_STATE = object({
     inUseBytes: count,
     /** The storage quota; 0 if there is none or it is unknown. */
     quotaBytes: count,
+    /** What counts toward the quota. If it is missing, `inUseBytes` does. */
+    quotaUsedBytes: count.optional(),
   }).optional(),
   links: array(LINK),
   fsyncSeconds: number.optional(),

@@ -98,7 +98,9 @@ function rowOf(
         : Math.max(0, committed - status.applied),
     ...(lagSeconds !== undefined && { lagSeconds }),
     dbBytes: status?.dbBytes,
-    quotaShare: status?.quotaBytes ? status.inUseBytes / status.quotaBytes : undefined,
+    quotaShare: status?.quotaBytes
+      ? (status.quotaUsedBytes ?? status.inUseBytes) / status.quotaBytes
+      : undefined,
     fsyncSeconds,
     clockSeconds: clocks.length === 0 ? undefined : Math.max(...clocks),
     clockOffsetSeconds: clocks.toSorted((a, b) => a - b)[Math.floor((clocks.length - 1) / 2)],

@@ -10,7 +10,7 @@
 import { type AppliedPoint, type Backend, scanAll, scanInSlices } from "#backend";
 import { isDictionaryKey, META_DIGEST, STORE_FILE_NAME, TABLES } from "#backend";
 import { closing, codeOf, errorText, parentOf } from "#base";
-import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "#mvcc";
+import { CHECKPOINT_KEY, RECORD_SIZES_KEY, checkpointName, checkpointNumber } from "#mvcc";
 import type { Disk, OpenFile } from "#io";
 import { decodeStateDigest, type StateDigest } from "#wire";
 import { SnapshotRefused } from "./errors.ts";
@@ -153,12 +153,13 @@ function checkDigest(backend: Backend, { digest, snapshotPath }: TakeStoreOption
 
 /**
  * Deletes the sender's private rows from table `local`. Keeps the compression dictionaries, which
- * are needed to read values, and the row that describes the received key index checkpoint.
+ * are needed to read values, and the rows that describe the records' size and the received key
+ * index checkpoint.
  */
 function dropLocal(backend: Backend, layout: NativeSnapshotLayout): void {
   const rows = [...scanAll(backend, "local")];
   for (const { key, value } of rows) {
-    if (isDictionaryKey(key)) continue;
+    if (isDictionaryKey(key) || key.equals(RECORD_SIZES_KEY)) continue;
     const isIndex = key.equals(CHECKPOINT_KEY) && layout.indexBytes > 0;
     if (isIndex && checkpointNumber(value) === layout.indexNumber) continue;
     backend.delete("local", key);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";
+import { scanAll } from "#backend";
 import { Prng } from "#base";
 import type { LogFields, Logger } from "#io";
 import { SimulatedDisk } from "#fakes";
@@ -86,16 +87,21 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
     const checkpoint = { disk, directory: DIRECTORY };
     const lines: LogFields[] = [];
     let fromCheckpoint = 0;
+    if (seed % 2 === 0) Object.defineProperty(backend, "isCold", { value: true });
     store = await openStore(backend, { yieldToLoop, checkpoint });
     for (let round = 0; round < 12; round += 1) {
       write(store, prng, 1 + prng.below(40));
       if (prng.chance(0.4)) store.compact(prng.below(store.currentRevision + 1));
       if (prng.chance(0.6)) while (store.compactStep(1 + prng.below(30)));
       else store.compactStep(1 + prng.below(30));
+      if (prng.chance(0.7)) store.recordSizes.save(backend, store.currentRevision);
       if (prng.chance(0.5)) await backend.commit();
       if (prng.chance(0.7)) await store.checkpoint();
       write(store, prng, prng.below(10));
       if (prng.chance(0.3)) await backend.commit();
+      const rows = [...scanAll(backend, "key")];
+      const bytes = rows.reduce((sum, { key, value }) => sum + 16 + key.length + value.length, 0);
+      assert.equal(store.recordSizes.total, bytes);
 
       store = undefined;
       if (prng.chance(0.5)) disk.crash(prng);
@@ -105,8 +111,11 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
         yieldToLoop,
         checkpoint,
         logger: recordingLogger(lines),
+        needsSize: true,
       });
-      if (Number(lines.at(-1)?.["checkpoint-revision"]) >= 0) fromCheckpoint += 1;
+      assert.equal(store.recordSizes.total, scanned.recordSizes.total);
+      if (Number(lines.findLast((line) => "keys" in line)?.["checkpoint-revision"]) >= 0)
+        fromCheckpoint += 1;
       const { compactRevision } = scanned;
       assert.deepEqual(dump(store.index, compactRevision), dump(scanned.index, compactRevision));
       if (!store.isCompacting) assert.deepEqual(dump(store.index, -1), dump(scanned.index, -1));

@@ -8,9 +8,10 @@
 import type { Backend } from "#backend";
 import type { Key, Wait } from "#base";
 import { CompactionHashes } from "./compaction-hashes.ts";
+import type { DropRecord } from "./dropped-revisions.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { READERS_STEPS_MAX, SLICE_KEYS, STEPS_PER_RECORD } from "./limits.ts";
-import { lowestKey, mainOf, revisionKey } from "./revision.ts";
+import { isTombstoneKey, lowestKey, mainOf, revisionKey } from "./revision.ts";
 import type { RevisionPin } from "./types.ts";
 
 const SCHEDULED = Buffer.from("scheduledCompactRev", "latin1");
@@ -34,6 +35,10 @@ export class Compaction {
   readonly work = { indexSteps: 0, droppedRecords: 0, waitSteps: 0 };
   /** Compaction steps spent waiting for readers of old revisions. */
   #waited = 0;
+  /** Called before a record is deleted. It may read the record. */
+  onDrop: (key: Buffer) => void = () => {};
+  /** While the store is not cached: the records that the next step deletes, after a prefetch. */
+  #coldKeys: Buffer[] = [];
   /** Called before the record of a tombstone is deleted. */
   onTombstoneDropped: (main: number) => void = () => {};
   /**
@@ -128,6 +133,7 @@ export class Compaction {
   }
 
   prefetchStep(recordsMax: number): Wait {
+    if (this.#coldKeys.length > 0) return this.#backend.prefetch(this.#coldKeys);
     return this.hashes.prefetchStep(recordsMax * STEPS_PER_RECORD);
   }
 
@@ -141,9 +147,13 @@ export class Compaction {
     }
     this.scrubbedRevision = this.revision;
     this.#waited = 0;
-    if (this.#isIndexDone) this.#index.dropped.release(recordsMax, this.#drop);
-    else this.#stepIndex(recordsMax);
-    if (!this.#isIndexDone || !this.#index.dropped.isEmpty) return true;
+    for (const key of this.#coldKeys.splice(0)) this.#delete(key);
+    if (this.#isIndexDone) {
+      const drop = this.#backend.isCold ? this.#dropLater : this.#drop;
+      this.#index.dropped.release(recordsMax, drop);
+    } else this.#stepIndex(recordsMax);
+    if (!this.#isIndexDone || !this.#index.dropped.isEmpty || this.#coldKeys.length > 0)
+      return true;
     this.isRunning = false;
     this.#backend.put("meta", FINISHED, lowestKey(this.revision));
     return false;
@@ -176,11 +186,18 @@ export class Compaction {
     this.#isWalked = this.#after === undefined;
   }
 
-  readonly #drop = (main: number, sub: number, isTombstone: boolean): void => {
+  readonly #drop: DropRecord = (main, sub, isTombstone) =>
+    this.#delete(revisionKey(main, sub, isTombstone));
+
+  readonly #dropLater: DropRecord = (main, sub, isTombstone) =>
+    void this.#coldKeys.push(Buffer.from(revisionKey(main, sub, isTombstone)));
+
+  #delete(key: Buffer): void {
     this.work.droppedRecords += 1;
-    if (isTombstone) this.onTombstoneDropped(main);
-    this.#backend.delete("key", revisionKey(main, sub, isTombstone));
-  };
+    this.onDrop(key);
+    if (isTombstoneKey(key)) this.onTombstoneDropped(mainOf(key));
+    this.#backend.delete("key", key);
+  }
 }
 
 function readRevision(backend: Backend, key: Buffer): number {

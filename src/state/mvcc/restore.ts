@@ -1,10 +1,11 @@
 /** Opens a store by rebuilding its revision counters and key index (DB-01, DB-04). */
-import { type Backend, scanInSlices } from "#backend";
+import { type Backend, isStoreDamage, scanInSlices } from "#backend";
 import { decodeKeyValue } from "#wire";
 import type { Logger } from "#io";
 import { CheckpointFile, type CheckpointPlace, type LoadedIndex } from "./checkpoint.ts";
 import { Compaction } from "./compaction.ts";
 import { KeyIndex } from "./key-index.ts";
+import { RecordSizes } from "./record-sizes.ts";
 import { isTombstoneKey, lowestKey, mainOf, subOf } from "./revision.ts";
 import { MvccStore } from "./store.ts";
 
@@ -18,6 +19,8 @@ export interface OpenStoreOptions {
   /** Where checkpoints of the key index are kept; without it every start reads every record. */
   readonly checkpoint?: CheckpointPlace;
   readonly logger?: Logger;
+  /** Whether `recordSizes` must be known, even if that takes reading every record. */
+  readonly needsSize?: boolean;
 }
 
 /** The number of records differs from the stored row count. Checksums cannot detect this. */
@@ -41,6 +44,8 @@ interface Restored {
   readonly compaction: Compaction;
   readonly lastRevision: number;
   readonly recordsRead: number;
+  /** Of all records; undefined if only those after a checkpoint were read. */
+  readonly recordSizes: RecordSizes | undefined;
 }
 
 /** Opens the store and builds its key index. Throws CorruptRecord or RecordsMissing on damage. */
@@ -58,12 +63,21 @@ export async function openStore(backend: Backend, options: OpenStoreOptions): Pr
     "last-revision": restored.lastRevision,
     "compact-revision": compaction.revision,
   });
+  const currentRevision = Math.max(1, restored.lastRevision, compaction.revision);
+  let recordSizes = restored.recordSizes;
+  if (recordSizes === undefined) {
+    recordSizes = new RecordSizes();
+    if (!recordSizes.load(backend, currentRevision) && options.needsSize === true) {
+      recordSizes = (await countRecords(backend, options)) ?? recordSizes;
+    }
+  }
   return new MvccStore({
+    recordSizes,
     backend,
     index,
     compaction,
     checkpoint: file,
-    currentRevision: Math.max(1, restored.lastRevision, compaction.revision),
+    currentRevision,
     tailRecords: restored.recordsRead,
     yieldToLoop,
   });
@@ -98,6 +112,20 @@ async function restore(
   return { restored, reason };
 }
 
+/** Undefined if a record is corrupt, which is left for a read or the scrubber to report. */
+async function countRecords(
+  backend: Backend,
+  { yieldToLoop, logger }: OpenStoreOptions,
+): Promise<RecordSizes | undefined> {
+  logger?.info("reading all records to measure their size", { records: backend.storedRows("key") });
+  try {
+    return (await scanRecords(backend, 0, yieldToLoop, () => undefined)).recordSizes;
+  } catch (error) {
+    if (isStoreDamage(error)) return undefined;
+    throw error;
+  }
+}
+
 function countOf(restored: Restored): number {
   return restored.index.keys + restored.index.oldRevisions;
 }
@@ -111,25 +139,40 @@ async function replayTail(
   const { index, revision } = loaded;
   const compaction = new Compaction(backend, index);
   compaction.restore();
-  const { last, records } = await scanInto(index, backend, revision, yieldToLoop);
+  let last = revision;
+  const { records, recordSizes } = await scanRecords(
+    backend,
+    revision,
+    yieldToLoop,
+    (key, value) => {
+      last = indexRecord(index, key, value);
+    },
+  );
   // The checkpoint may contain revisions that were compacted after it was written.
   if (revision > 0 && !compaction.isRunning) await compaction.catchUp(yieldToLoop);
   else if (!compaction.isRunning) await compaction.countKept(yieldToLoop);
-  return { index, compaction, lastRevision: last, recordsRead: records };
+  return {
+    index,
+    compaction,
+    lastRevision: last,
+    recordsRead: records,
+    recordSizes: revision === 0 ? recordSizes : undefined,
+  };
 }
 
-/**
- * Adds all records with a revision above `after` to the index. In the result, `last` is the highest
- * revision found, or `after` if there was none.
- */
-async function scanInto(
-  index: KeyIndex,
+/** Calls `visit` for all records with a revision above `after`, in order, and counts them. */
+async function scanRecords(
   backend: Backend,
   after: number,
   yieldToLoop: () => Promise<void>,
-): Promise<{ last: number; records: number }> {
+  visit: (key: Buffer, value: Buffer) => void,
+): Promise<{ records: number; recordSizes: RecordSizes }> {
   let lo = lowestKey(after + 1);
-  let last = after;
+  const recordSizes = new RecordSizes();
+  const count = (key: Buffer, value: Buffer): void => {
+    visit(key, value);
+    recordSizes.add(key.length, value.length);
+  };
   let records = 0;
   // Use a read view only if no write is pending, because a view sees only durable writes.
   const view = backend.overlayBytes === 0 ? backend.openReadView() : undefined;
@@ -137,7 +180,7 @@ async function scanInto(
     for await (const { bytes, ends, nextKey } of view?.packedRecords?.(lo, ABOVE_ALL) ?? []) {
       for (let at = 0; at < ends.length; at += 2) {
         const key = bytes.subarray(at === 0 ? 0 : ends[at - 1], ends[at]);
-        last = indexRecord(index, key, bytes.subarray(ends[at], ends[at + 1]));
+        count(key, bytes.subarray(ends[at], ends[at + 1]));
       }
       records += ends.length / 2;
       lo = nextKey;
@@ -148,10 +191,10 @@ async function scanInto(
   }
   const scan = { pause: yieldToLoop, prefetcher: backend, lo, sliceBytes: SLICE_BYTES };
   for await (const rows of scanInSlices(backend, "key", scan)) {
-    for (const row of rows) last = indexRecord(index, row.key, row.value);
+    for (const row of rows) count(row.key, row.value);
     records += rows.length;
   }
-  return { last, records };
+  return { records, recordSizes };
 }
 
 /** Adds a record to the index and returns its main revision. Call in ascending order. */

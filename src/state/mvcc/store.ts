@@ -30,6 +30,7 @@ import {
   rowKeyOf,
   StoredRecord,
 } from "./records.ts";
+import type { RecordSizes } from "./record-sizes.ts";
 import { RangeCounts } from "./range-counts.ts";
 import { StoreCursor } from "./range-cursor.ts";
 import { prefetchChanges, readChanges, readRevisions } from "./stored-changes.ts";
@@ -55,6 +56,7 @@ import { StoreTransaction, type TransactionHost } from "./write-transaction.ts";
 export interface StoreParts {
   readonly backend: Backend;
   readonly index: KeyIndex;
+  readonly recordSizes: RecordSizes;
   readonly compaction: Compaction;
   readonly checkpoint: CheckpointFile | undefined;
   readonly currentRevision: number;
@@ -69,6 +71,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   currentRevision: number;
   keyCount: number;
   putBytes = 0;
+  readonly recordSizes: RecordSizes;
   readonly compaction: Compaction;
   readonly counts: RangeCounts;
   readonly #checkpoint: CheckpointFile | undefined;
@@ -90,6 +93,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   constructor(parts: StoreParts) {
     this.backend = parts.backend;
     this.index = parts.index;
+    this.recordSizes = parts.recordSizes;
     this.currentRevision = parts.currentRevision;
     this.#bumpKeys = Number(parts.index.locate("", parts.currentRevision));
     this.keyCount = parts.index.liveKeys - this.#bumpKeys;
@@ -98,6 +102,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     this.#checkpoint = parts.checkpoint;
     this.yieldToLoop = parts.yieldToLoop;
     this.counts = new RangeCounts(parts.index, parts.yieldToLoop);
+    this.compaction.onDrop = (key) => this.recordSizes.subtract(this.backend, key);
     this.compaction.onTombstoneDropped = (main) => {
       if (parts.checkpoint?.noteTombstoneDropped(main) !== true) return;
       this.#tailRecords = this.index.keys + this.index.oldRevisions;

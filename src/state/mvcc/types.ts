@@ -11,6 +11,7 @@
  */
 import type { ByteWriter, Key, Sliced, Wait, WorkBudget } from "#base";
 import type { EncodedKeyValue } from "#wire";
+import type { RecordSizes } from "./record-sizes.ts";
 
 export interface RangeQuery {
   readonly key: Key;
@@ -256,6 +257,7 @@ export interface Store extends Prefetching {
   prefetchCompactStep(maxRecords: number): Wait;
   readonly isCompacting: boolean;
   readonly keptTombstones: Readonly<KeptTombstones>;
+  readonly recordSizes: Readonly<Pick<RecordSizes, "save" | "total">>;
   readonly stats: StoreStats;
   /**
    * Returns the changes from revision `lo` on, for watchers. It returns whole revisions only, up to

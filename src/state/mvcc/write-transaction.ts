@@ -19,6 +19,7 @@ import type {
   WriteObserver,
   WriteTransaction,
 } from "./types.ts";
+import type { RecordSizes } from "./record-sizes.ts";
 
 /** Shared empty list; never modified. */
 const NO_CHANGES: Change[] = [];
@@ -27,6 +28,7 @@ const NO_CHANGES: Change[] = [];
 export interface TransactionHost extends Prefetching {
   readonly backend: Backend;
   readonly index: KeyIndex;
+  readonly recordSizes: RecordSizes;
   readonly currentRevision: number;
   rangeAt(query: RangeQuery, currentRevision: number): RangeOutcome;
   locateAt(query: RangeQuery, currentRevision: number, onCut?: (lastKey: Key) => void): RecordRef[];
@@ -79,7 +81,7 @@ export class StoreTransaction implements WriteTransaction {
 
   put(key: Key, value: Buffer, lease: bigint): void {
     assert(this.#isOpen, "write in a transaction that has ended");
-    const { index, backend } = this.#host;
+    const { index } = this.#host;
     const main = this.#main;
     const sub = this.#count;
     this.#observer?.beforeWrite(key, value.length);
@@ -92,7 +94,7 @@ export class StoreTransaction implements WriteTransaction {
       value,
       lease,
     };
-    backend.put("key", revisionKey(main, sub, false), borrowKeyValue(pair));
+    this.#write(revisionKey(main, sub, false), borrowKeyValue(pair));
     this.#puts += 1;
     this.#host.putBytes += key.length + value.length;
     if (this.#counted()) this.#list(new PutChange(pair, sub));
@@ -159,13 +161,18 @@ export class StoreTransaction implements WriteTransaction {
     return { revision, changes: NO_CHANGES, unlisted };
   }
 
+  #write(rowKey: Buffer, record: Buffer): void {
+    this.#host.backend.put("key", rowKey, record);
+    this.#host.recordSizes.add(rowKey.length, record.length);
+  }
+
   #delete(key: Key): boolean {
-    const { index, backend } = this.#host;
+    const { index } = this.#host;
     const main = this.#main;
     const sub = this.#count;
     this.#observer?.beforeWrite(key, undefined);
     if (!index.tombstone(key, main, sub)) return false;
-    backend.put("key", revisionKey(main, sub, true), tombstoneRecord(key));
+    this.#write(revisionKey(main, sub, true), tombstoneRecord(key));
     this.#deletedKeyBytes += key.length;
     if (this.#counted()) this.#list({ type: "delete", key, record: deletedRecord(key, main), sub });
     return true;

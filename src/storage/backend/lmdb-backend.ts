@@ -14,7 +14,7 @@ import { BackendFailed } from "./errors.ts";
 import { snapshotOfView } from "./bbolt-snapshot.ts";
 import { outermostKey } from "./lmdb-cursor.ts";
 import type { OpenFile } from "./open-file.ts";
-import type { BinaryDatabase } from "./lmdb-env.ts";
+import type { BinaryDatabase, EnvironmentSize } from "./lmdb-env.ts";
 import { type StartedSnapshot, startSnapshot } from "./lmdb-snapshot.ts";
 import { openStoreFile } from "./lmdb-store-file.ts";
 import { META_INDEX_KEY, META_TERM_KEY, readApplied, rowsOf } from "./lmdb-rows.ts";
@@ -303,8 +303,8 @@ class LmdbBackend implements Backend {
     return (this.#database(table).getStats() as { entryCount: number }).entryCount;
   }
 
-  sizeBytes(): { total: number; inUse: number; fixed: number } {
-    return { ...this.#file.size };
+  sizeBytes(): Readonly<EnvironmentSize> {
+    return this.#file.size;
   }
 
   async defragment(): Promise<void> {

@@ -112,6 +112,7 @@ export interface EnvironmentSize {
   total: number;
   inUse: number;
   fixed: number;
+  others: number;
 }
 
 interface TreeStats {
@@ -139,10 +140,12 @@ export function environmentSize(environment: Environment): EnvironmentSize {
   const tables = [...environment.tables.values()].map((table) => table.getStats() as TreeStats);
   const trees = [whole.root, whole.free, ...tables].map(treePages);
   const { pageSize } = whole;
+  const others = tables.filter((_, at) => TABLE_NAMES[at] !== "key").map(treePages);
   return {
     total: (whole.lastPageNumber + 1) * pageSize,
     inUse: trees.reduce((sum, pages) => sum + pages, META_PAGES) * pageSize,
     fixed: (META_PAGES + trees.filter((pages) => pages > 0).length) * pageSize,
+    others: others.reduce((sum, pages) => sum + Math.max(0, pages - 1), 0) * pageSize,
   };
 }
 

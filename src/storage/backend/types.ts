@@ -241,9 +241,10 @@ export interface Backend {
   storedRows(table: Table): number;
   /**
    * Size of the store on disk, with and without free pages. `fixed` is the part of `inUse` that no
-   * compaction frees: the file's header and each table's root page.
+   * compaction frees: the file's header and each table's root page. `others` is the rest of the
+   * tables other than `key`.
    */
-  sizeBytes(): { total: number; inUse: number; fixed?: number };
+  sizeBytes(): Readonly<{ total: number; inUse: number; fixed?: number; others?: number }>;
   /**
    * Gives free pages back to the file system; reads and writes go on meanwhile. Afterwards all
    * records are compressed if `compression` was "active", and otherwise none is.

@@ -135,7 +135,10 @@ describe("health of three members", { timeout: 120_000 }, () => {
     assert.match(stdout, /^cluster is degraded$/m);
     assert.match(
       stdout,
-      new RegExp(`^! ${follower.name}: alarm NOSPACE: .*disk has space.*alarm disarm`, "m"),
+      new RegExp(
+        `^! ${follower.name}: alarm NOSPACE: an operator has raised it.*alarm disarm`,
+        "m",
+      ),
     );
     await follower.client.must(METHODS.alarm, { action: 2, memberId, alarm: 1 });
   });

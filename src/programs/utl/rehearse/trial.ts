@@ -197,7 +197,8 @@ function checkImport(shop: Workshop, { paths, etcd, rules, isCopy, elapsed, entr
     );
     const keys = store.keyCount;
     await elapsed.step("applying the end of the WAL", 0, () => replay.apply(entries));
-    const { total: fileBytes, inUse: usedBytes } = backend.sizeBytes();
+    const { total: fileBytes, inUse, others = 0 } = backend.sizeBytes();
+    const usedBytes = Math.min(inUse, store.recordSizes.total + others);
     const { indexBytes } = store.stats;
     return {
       differences: found.map(({ text }) => `after the import, ${text}`),

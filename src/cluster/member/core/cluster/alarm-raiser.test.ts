@@ -23,7 +23,9 @@ function setUp(backend = new MemoryBackend()) {
   const compactionWorker = { isFreeingSpace: false };
   const raiser = new AlarmRaiser({
     id: 1n,
-    state: { current: { alarmSet, backend, compactionWorker, quota: { limitBytes: 100 } } },
+    state: {
+      current: { alarmSet, backend, compactionWorker, quota: { limitBytes: 100, usedBytes: 100 } },
+    },
     proposer: { propose: (operation, waiter) => void proposed.push({ operation, waiter }) },
     logger,
   });

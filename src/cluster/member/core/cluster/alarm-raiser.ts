@@ -19,9 +19,9 @@ export interface AlarmRaiserOptions {
   readonly state: {
     readonly current: {
       readonly alarmSet: Pick<AlarmSet, "isCapped" | "list">;
-      readonly backend: Pick<Backend, "delete" | "get" | "overlayBytes" | "put" | "sizeBytes">;
+      readonly backend: Pick<Backend, "delete" | "get" | "put">;
       readonly compactionWorker: { readonly isFreeingSpace: boolean };
-      readonly quota: { readonly limitBytes: number };
+      readonly quota: { readonly limitBytes: number; readonly usedBytes: number };
     };
   };
   readonly proposer: Pick<Proposer, "propose">;
@@ -47,12 +47,12 @@ export class AlarmRaiser {
 
   /** Raises NOSPACE because a write does not fit the quota, unless a compaction is running. */
   noSpace(costBytes = 0): void {
-    const { backend, compactionWorker, quota } = this.#options.state.current;
+    const { compactionWorker, quota } = this.#options.state.current;
     // A slow member must not raise the alarm again after a compaction has cleared it.
     if (compactionWorker.isFreeingSpace) return;
     this.#usedUp("the space quota is used up", costBytes, {
       "quota-size-bytes": quota.limitBytes,
-      "in-use-bytes": backend.sizeBytes().inUse + backend.overlayBytes,
+      "in-use-bytes": quota.usedBytes,
     });
   }
 

@@ -87,11 +87,11 @@ export class FileMonitor {
 
   /** Whether the quota and the key index allow a write. They do not bind a learner. */
   #hasRoom(costBytes: number, share: number): boolean {
-    const { id, state, cluster, settings, clock } = this.#options;
+    const { id, state, cluster, settings } = this.#options;
     if (!cluster.voters.includes(id)) return true;
     const { quota, stateBytes } = state.current;
     const fitsMemory = stateBytes < share * (settings.memory?.state ?? Infinity);
-    return fitsMemory && quota.admits(Math.max(1, costBytes), clock.monotonicMs(), share);
+    return fitsMemory && quota.admits(Math.max(1, costBytes), share);
   }
 
   /**

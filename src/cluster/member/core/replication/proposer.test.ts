@@ -28,7 +28,11 @@ function setUp() {
   const answers: string[] = [];
   const world = { isStopped: false, alarms: 0, wakes: 0, isFull: false };
   const backend = new MemoryBackend();
-  const quota = new BackendQuota(backend, 0);
+  const quota = new BackendQuota(
+    backend,
+    { recordSizes: { total: Infinity }, keptTombstones: { keyBytes: 0 } },
+    0,
+  );
   quota.admits = () => !world.isFull;
   const current = { quota, hasLeaseCapacity: true };
   const proposer = new Proposer({

@@ -127,12 +127,12 @@ export class Proposer {
     let awaitsSpace = false;
     if (cost > 0) {
       const { quota } = state.current;
-      if (this.replicas?.includesSelf !== true && !quota.admits(cost, nowMs)) {
+      if (this.replicas?.includesSelf !== true && !quota.admits(cost)) {
         if (this.mayFreeSpace?.() !== true) {
           this.onQuotaExceeded?.(cost);
           return this.#refuse(waiter, errors.NoSpace);
         }
-        awaitsSpace = !quota.admits(cost, nowMs, OVERDRAWN_SHARE);
+        awaitsSpace = !quota.admits(cost, OVERDRAWN_SHARE);
       }
       const refusal = this.memoryLimit?.refusalOf(cost);
       if (refusal !== undefined) return this.#refuse(waiter, refusal);
@@ -176,9 +176,9 @@ export class Proposer {
   }
 
   /** Releases the writes that wait for a compaction, once there is room or no more will come. */
-  recheckSpace(nowMs: number): void {
+  recheckSpace(): void {
     if (!this.#isSpaceAwaited) return;
-    const hasRoom = this.#options.state.current.quota.admits(1, nowMs, OVERDRAWN_SHARE);
+    const hasRoom = this.#options.state.current.quota.admits(1, OVERDRAWN_SHARE);
     if (!hasRoom && this.mayFreeSpace?.() === true) return;
     this.#isSpaceAwaited = false;
     this.releaseHeld();

@@ -133,6 +133,7 @@ export class LocalStore {
       yieldToLoop: () => yieldToLoop(timers),
       checkpoint: { disk, directory },
       logger,
+      needsSize: true,
     });
     return new LocalStore(backend, store, lessor, options);
   }
@@ -172,12 +173,11 @@ export class LocalStore {
       alarms: this.alarmSet,
       settings: this.#applySettings,
     });
-    backend.beforeCommit = () => this.machine.lineage.save(backend);
-    this.quota = new BackendQuota(
-      backend,
-      settings.quotaBytes,
-      () => store.keptTombstones.keyBytes,
-    );
+    backend.beforeCommit = () => {
+      this.machine.lineage.save(backend);
+      store.recordSizes.save(backend, store.currentRevision);
+    };
+    this.quota = new BackendQuota(backend, store, settings.quotaBytes);
     this.pacer = new CommitPacer({
       backend,
       interval: settings.commitInterval,

@@ -49,7 +49,11 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
       prefixes: isRoot ? prefixes.largest : undefined,
       isDiskOnlyCause: disks.isDiskOnlyCause,
       isReplica: core.replicas.includesSelf,
-      store: { ...size, quotaBytes: state.current.quota.limitBytes },
+      store: {
+        total: size.total,
+        inUse: state.current.quota.usedBytes,
+        quotaBytes: state.current.quota.limitBytes,
+      },
       isDiskLow: disks.isDiskLow,
       disk: space && { ...space, reserveBytes: diskReserveOf(space.totalBytes) },
       memory: memory && {

@@ -34,7 +34,7 @@ export interface CapacityFacts {
   /** Whether free disk space is all that the alarm needs to clear. */
   readonly isDiskOnlyCause?: boolean;
   readonly isReplica?: boolean;
-  /** Sizes in bytes. A quota of 0 means no limit. */
+  /** Sizes in bytes. `inUse` is what the quota counts. A quota of 0 means no limit. */
   readonly store: { readonly total: number; readonly inUse: number; readonly quotaBytes: number };
   /** Whether the disk of the WAL or of the store has less free space than its reserve. */
   readonly isDiskLow: boolean;

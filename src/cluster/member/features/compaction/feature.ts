@@ -58,7 +58,7 @@ function bySpace(core: Core, periodMs: number): Hooks {
     tick: (nowMs) => {
       ages.note(state.current.store.currentRevision, state.current.backend, nowMs);
       compactor.tick(nowMs);
-      proposer.recheckSpace(nowMs);
+      proposer.recheckSpace();
     },
     close: () => {
       compactor.close();
@@ -75,13 +75,18 @@ function spaceFacts(core: Core, expiredRevision: number): SpaceFacts {
   const disk = core.repair.files.storeDiskSpace;
   const spareBytes =
     disk === undefined ? Infinity : disk.freeBytes - diskReserveOf(disk.totalBytes);
+  // History is limited by the pages that it takes, so that the file stays near the quota. The
+  // compactor adds up records, so sizes are scaled to theirs.
+  const pageBytes = inUse - fixed + backend.overlayBytes;
+  const ratio = store.recordSizes.total / pageBytes;
+  const scale = ratio > 0 && ratio < Infinity ? ratio : 1;
   const voterRole = raft.isLeader ? "leader" : "follower";
   return {
     store,
     role: cluster.voters.includes(id) ? voterRole : "learner",
-    used: { store: inUse - fixed + backend.overlayBytes, index: stateBytes },
+    used: { store: scale * pageBytes, index: stateBytes },
     limits: {
-      store: Math.min(quotaBytes, total + Math.max(0, spareBytes)),
+      store: scale * Math.min(quotaBytes, total + Math.max(0, spareBytes)),
       index: settings.memory?.state ?? Infinity,
     },
     expiredRevision: Math.min(expiredRevision, store.currentRevision),

@@ -65,7 +65,7 @@ export function openReplica(core: Core): Feature<MemberReplica> {
     service,
     stored: STORED_FEATURES.voterZones,
     tick: (nowMs) => {
-      if (raft.isLeader && replicas.count > 0) enforceQuota(core, nowMs);
+      if (raft.isLeader && replicas.count > 0) enforceQuota(core);
       if (!replicas.includesSelf) return;
       if (!hasCaughtUp()) serveIfLeaderless(nowMs);
       if (!core.repair.isQuarantined) lag.tick(nowMs);
@@ -94,12 +94,12 @@ export function openReplica(core: Core): Feature<MemberReplica> {
   };
 }
 
-function unfitnessOf({ state, repair, proposer, clock }: Core): string | undefined {
+function unfitnessOf({ state, repair, proposer }: Core): string | undefined {
   if (repair.files.isDiskLow) return "its disk is nearly full";
   // NOSPACE is already raised, so promoting this replica would make nothing worse.
   if (state.current.alarmSet.isCapped) return undefined;
   if (proposer.memoryLimit?.isStateFull === true) return "its memory limit is too low";
-  const isWithinQuota = state.current.quota.admits(1, clock.monotonicMs());
+  const isWithinQuota = state.current.quota.admits(1);
   return isWithinQuota ? undefined : "its --quota-backend-bytes is too low";
 }
 
@@ -107,6 +107,6 @@ function unfitnessOf({ state, repair, proposer, clock }: Core): string | undefin
  * Raises NOSPACE if the leader is over its quota. Replicas do not check the quota before they
  * propose, so nothing else limits the writes that arrive through them.
  */
-function enforceQuota({ state, proposer, alarms }: Core, nowMs: number): void {
-  if (!state.current.quota.admits(1, nowMs) && proposer.mayFreeSpace?.() !== true) alarms.noSpace();
+function enforceQuota({ state, proposer, alarms }: Core): void {
+  if (!state.current.quota.admits(1) && proposer.mayFreeSpace?.() !== true) alarms.noSpace();
 }
