@@ -169,7 +169,15 @@ function formatAlarm({ memberId, alarm }: AlarmMember): string {
 function status(context: RpcContext, call: ServerStream): void {
   const { member, serverVersion } = context;
   const now = member.status();
-  const problems = member.alarms().map(formatAlarm);
+  // etcd has no alarm for a disk. kubeadm would respond to one by copying its backup over the
+  // member's data, on the disk that lacks the space for it.
+  const isOfDisk = ({ alarm, memberId, isScoped }: AlarmMember): boolean =>
+    alarm === AlarmType.NOSPACE &&
+    (isScoped === true || (memberId === member.id && member.capacity.isDiskOnlyCause));
+  const problems = member
+    .alarms()
+    .filter((one) => !isOfDisk(one))
+    .map(formatAlarm);
   if (now.leader === 0n) problems.unshift(errors.NoLeader.message);
   call.respond(
     encodeMessage(StatusResponseSchema, {

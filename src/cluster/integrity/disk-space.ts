@@ -1,9 +1,4 @@
-/**
- * Watches free disk space and keeps a reserve for deletes, compactions, leases and membership
- * changes. When free space falls below the reserve, the member raises the NOSPACE alarm. The alarm
- * rejects requests that need more space, so that WAL and store writes do not fail on a full disk.
- * It is cleared when space is available again (QU-02).
- */
+/** Checks whether the disks of a member have less free space than their reserve (QU-02). */
 import type { Disk, DiskSpaceFound, Timer, Timers } from "#io";
 
 const CHECK_INTERVAL_MS = 1_000;

@@ -102,6 +102,7 @@ export class SnapshotReceiver {
         format,
         isCold,
         offset,
+        sizeBytes: parseOffset(request.headers[HEADER.snapshotBytes]) ?? 0,
         chunks: compressor ? decodeBlocks(chunks, compressor) : chunks,
         checksum: () => parseChecksum(stream.trailers?.[HEADER.snapshotChecksum]),
       });

@@ -166,6 +166,7 @@ export class SnapshotSender {
       ...requestHeaders(this.#context),
       "content-type": "application/octet-stream",
       trailer: HEADER.snapshotChecksum,
+      [HEADER.snapshotBytes]: String(source.sizeBytes),
       ...(source.format === "store" ? { [HEADER.snapshotFormat]: STORE_FORMAT } : {}),
       ...(source.isCold === true ? { [HEADER.snapshotCold]: "1" } : {}),
       ...(offset > 0 ? { [HEADER.snapshotOffset]: String(offset) } : {}),

@@ -52,6 +52,8 @@ export const HEADER = {
   tokenIds: "x-holdfast-tokens",
   keptMinorVersion: "x-holdfast-compat",
   parent: "x-holdfast-parent",
+  /** The size of the whole snapshot file. */
+  snapshotBytes: "x-holdfast-bytes",
   snapshotCold: "x-holdfast-cold",
   snapshotOffset: "x-holdfast-offset",
   snapshotChecksum: "x-holdfast-checksum",

@@ -13,3 +13,10 @@ test("diskSpaceOf: no size → unlimited, unlike a full disk", () => {
   assert.equal(diskSpaceOf({ bavail: 0, blocks: 0, frsize: 4_096 }).freeBytes, Infinity);
   assert.equal(diskSpaceOf({ bavail: 0, blocks: 10, frsize: 4_096 }).freeBytes, 0);
 });
+
+test("diskSpaceOf: ext4's reserved blocks → free for root only", () => {
+  const ext4 = { type: 0xef53, bavail: 0, bfree: 5_096, blocks: 100_000, frsize: 4_096 };
+  const free = (found: typeof ext4, userId: number) => diskSpaceOf(found, userId).freeBytes;
+  assert.deepEqual([free(ext4, 0), free(ext4, 1_000)], [4_096_000, 0]);
+  assert.equal(free({ ...ext4, type: 0x9123683e }, 0), 0, "btrfs");
+});

@@ -1,7 +1,7 @@
 export type { Compressor } from "./compressor.ts";
 export type { Digest, Digests } from "./digest.ts";
 export type { Disk, OpenFile, ReadableFile } from "./disk.ts";
-export { type DiskSpaceFound, diskSpaceOf } from "./disk-space.ts";
+export { type DiskSpaceFound, diskSpaceOf, DiskTooFull } from "./disk-space.ts";
 export type { Entropy } from "./entropy.ts";
 export { plainResponse } from "./http.ts";
 export type { HttpChannel, HttpHandler, HttpRequest, HttpResponse } from "./http.ts";

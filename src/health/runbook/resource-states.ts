@@ -161,6 +161,17 @@ export const RESOURCE_STATES = {
         enlargeDisk(place),
       ),
   ),
+  /** A member needs a snapshot from the leader, and its disk has too little space for one. */
+  "snapshot-does-not-fit": related(
+    { explains: ["disk-use", ...VOTER_EFFECTS] },
+    ({ free, needed, place }: Facts<{ free: string; needed: string }>) =>
+      error(
+        `a snapshot from the leader needs about ${needed} on the disk of its data directory, ` +
+          `but ${free} are free`,
+        "it cannot catch up",
+        `${enlargeDisk(place)}, and the leader sends it again`,
+      ),
+  ),
   /** `--quota-backend-bytes` is larger than the disk. */
   "quota-exceeds-disk": ({ quota, disk, place }: Facts<{ quota: string; disk: string }>) =>
     warning(

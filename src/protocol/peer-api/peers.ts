@@ -264,6 +264,8 @@ export interface SnapshotArrival {
   readonly message: Message;
   /** Defaults to "bbolt". */
   readonly format?: SnapshotFormat;
+  /** The size of the whole file. 0 or missing if the sender does not say. */
+  readonly sizeBytes?: number;
   /** The file offset at which `chunks` starts: the result of `snapshotOffset`, or 0. */
   readonly offset: number;
   /** The snapshot file's contents. A chunk is valid only until the next chunk is requested. */

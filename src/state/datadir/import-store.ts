@@ -8,10 +8,10 @@
  * Invariant: an import is finished once table `local` has a marker row. The last commit writes that
  * row together with the applied index and term, which are zero until then.
  */
-import { assert, closing, parentOf } from "#base";
+import { assert, closing, codeOf, parentOf } from "#base";
 import { type AppliedPoint, type Backend, type EtcdTable, SLICE_ROWS } from "#backend";
-import { META_CONSISTENT_INDEX, META_TERM, TABLES } from "#backend";
-import { type Disk, type Timers, yieldToLoop } from "#io";
+import { META_CONSISTENT_INDEX, META_TERM, PAGE_BYTES, TABLES } from "#backend";
+import { type Disk, DiskTooFull, type Timers, yieldToLoop } from "#io";
 import { BboltFile, type BucketRow } from "#snapshot";
 import { decodeHiddenLease, encodeLeaseRecord, marshal } from "#wire";
 import { checkRow, RowChecker } from "./row-checker.ts";
@@ -25,6 +25,15 @@ const MARK = Buffer.from("imported", "latin1");
 const BATCH_BYTES = 15 * 1024 * 1024;
 /** The disk space that an empty store needs: LMDB's lock file and meta pages, plus a margin. */
 const NEW_STORE_BYTES = 128 * 1024;
+/** LMDB's headers and the checksum of a row, rounded up. */
+const ROW_OVERHEAD_BYTES = 32;
+/** The free space that a member needs beside its store to start and accept writes. */
+export const WORKING_BYTES = 16 * 1024 * 1024;
+
+/** WORKING_BYTES, or less on a small disk. */
+export function workingBytesOn(diskBytes: number): number {
+  return Math.min(WORKING_BYTES, diskBytes / 20);
+}
 
 /** Called for each imported row. Returning false leaves the row out. */
 export type RowFilter = (table: EtcdTable, row: BucketRow) => boolean;
@@ -41,6 +50,8 @@ export interface ImportOptions {
   /** Overrides the snapshot's applied point, for a store that starts with a new WAL. */
   readonly newPoint?: AppliedPoint;
   readonly keeps?: RowFilter;
+  /** Fails unless enough disk space is left for a member to accept writes. */
+  readonly needsWorkingSpace?: boolean;
   /** Called before the last commit, to write additional rows. */
   readonly finish?: (backend: Backend) => void;
   /** Called with the complete store, before it is closed. */
@@ -57,14 +68,43 @@ export async function importStore(options: ImportOptions): Promise<AppliedPoint>
   return closing(disk.open(options.snapshotPath, "read"), async (file) => {
     const bbolt = await BboltFile.open(file, { reusesBuffers: true });
     await disk.makeDirectory(directory, 0o700);
-    await requireSpaceForStore(disk, directory);
-    const backend = await options.openBackend(directory);
-    const point = await closing(backend, () => new Import(options, bbolt, backend).run());
+    const point = await build(options, bbolt).catch(async (error: unknown) => {
+      if (codeOf(error) !== "ENOSPC") throw error;
+      if (await disk.exists(directory)) await disk.remove(directory);
+      const { freeBytes } = await disk.space(parentOf(directory));
+      throw new DiskTooFull(parentOf(directory), await bytesToImport(bbolt), freeBytes);
+    });
     // The rows are durable; now sync the directory entries too.
     await disk.syncDirectory(directory);
     await disk.syncDirectory(parentOf(directory));
     return point;
   });
+}
+
+async function build(options: ImportOptions, bbolt: BboltFile): Promise<AppliedPoint> {
+  await requireSpaceForStore(options.disk, options.directory);
+  const backend = await options.openBackend(options.directory);
+  const point = await closing(backend, () => new Import(options, bbolt, backend).run());
+  if (options.needsWorkingSpace === true) {
+    const { freeBytes, totalBytes } = await options.disk.space(options.directory);
+    const spareBytes = workingBytesOn(totalBytes);
+    if (freeBytes < spareBytes) throw new DiskTooFull(options.directory, spareBytes, freeBytes);
+  }
+  return point;
+}
+
+/** The disk space that an import needs. A row takes whole pages, or an even share of one. */
+async function bytesToImport(bbolt: BboltFile): Promise<number> {
+  let pages = 0;
+  for (const table of TABLES) {
+    for await (const rows of bbolt.rows(table)) {
+      for (const { key, value } of rows) {
+        const share = (key.length + value.length + ROW_OVERHEAD_BYTES) / PAGE_BYTES;
+        pages += share > 0.5 ? Math.ceil(share) : 1 / Math.floor(1 / share);
+      }
+    }
+  }
+  return Math.ceil(pages * PAGE_BYTES * 1.01) + WORKING_BYTES;
 }
 
 /**

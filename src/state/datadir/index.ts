@@ -48,6 +48,8 @@ export {
   importedPoint,
   importStore,
   requireSpaceForStore,
+  WORKING_BYTES,
+  workingBytesOn,
 } from "./import-store.ts";
 export {
   currentStore,

@@ -9,7 +9,7 @@
  * sender can resume from `offset`.
  */
 import { assert, BackgroundSync, closing, codeOf, hex16, TransferChecksum } from "#base";
-import type { Digests, Disk, OpenFile } from "#io";
+import { type Digests, type Disk, DiskTooFull, type OpenFile } from "#io";
 import type { SnapshotFormat } from "#peer-api";
 import { BlockWriter } from "./block-writer.ts";
 
@@ -37,6 +37,8 @@ export interface Arrival extends SnapshotName {
    * page cache too.
    */
   readonly isCold?: boolean;
+  /** The size of the whole file. 0 or missing if the sender does not say. */
+  readonly sizeBytes?: number | undefined;
   /** Where in the file the chunks begin. */
   readonly offset: number;
   /** The snapshot's bytes. Chunks are pulled one at a time, as fast as the disk accepts them. */
@@ -121,6 +123,7 @@ export class SnapshotInbox {
       this.#parts.get(path)?.rewound(arrival.offset) ?? new TransferChecksum(this.#digests);
     const file = await this.#openPart(arrival, path);
     try {
+      await this.#requireSpace(arrival);
       await this.#writeChunks(arrival, file, checksum);
     } catch (error) {
       await file.close();
@@ -137,6 +140,14 @@ export class SnapshotInbox {
     // Remove other partial files: building a store from this one needs the space.
     await this.#keepAtMost(0);
     return complete;
+  }
+
+  /** Refuses a file that cannot fit, because filling the disk would also stop the WAL. */
+  async #requireSpace({ sizeBytes = 0, offset }: Arrival): Promise<void> {
+    if (sizeBytes === 0) return;
+    const { freeBytes } = await this.#disk.space(this.#directory);
+    if (sizeBytes - offset <= freeBytes) return;
+    throw new DiskTooFull(this.#directory, sizeBytes, freeBytes + offset);
   }
 
   /** Opens the partial file to resume, or creates a new one. */

@@ -164,7 +164,7 @@ async function writeTable(table: Table, rows: StoredRows, copy: Copy): Promise<v
 
 /** Throws if the disk lacks space for the rows, whose overflow pages can take twice their size. */
 function requireSpace(path: string, rowBytes: number): void {
-  const { freeBytes } = diskSpaceOf(statfsSync(dirname(path)));
+  const { freeBytes } = diskSpaceOf(statfsSync(dirname(path)), process.geteuid?.());
   if (freeBytes >= 2 * rowBytes + FREE_BYTES_MIN) return;
   throw new BackendFailed("the disk has no space for the copy", "ENOSPC");
 }

@@ -8,7 +8,7 @@ import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { assert, BackgroundSync, closing, errorText } from "#base";
 import { SupervisedThread } from "#thread";
-import { diskSpaceOf } from "#io";
+import { diskSpaceOf, DiskTooFull } from "#io";
 import { commitRecordOperation } from "./commit-record.ts";
 import {
   backendError,
@@ -42,6 +42,8 @@ const SMALL_SLICE_BYTES = 64 * 1024;
  * batch, and limits the memory used for a very large one.
  */
 const COMPRESSED_PARTS = 10;
+/** The space that a defragmentation needs beyond the copy, as rewrite-store.ts checks it. */
+const COPY_SPARE_BYTES = 12 * 1024 * 1024;
 /** With less than this free, a disk counts as full. */
 const FULL_BYTES = 1024 * 1024;
 /**
@@ -180,7 +182,14 @@ export class StoreWriter {
         const what = "defragmentation failed: cannot copy the store";
         const failure = await failureOf(what, error, draft);
         await rm(draft, { force: true });
-        throw failure;
+        if (failure.code !== "ENOSPC") throw failure;
+        const { freeBytes } = diskSpaceOf(await statfs(dirname(draft)), process.geteuid?.());
+        const tooFull = new DiskTooFull(
+          dirname(draft),
+          old.size.inUse + COPY_SPARE_BYTES,
+          freeBytes,
+        );
+        throw backendError(`${what}: ${tooFull.message}`, "ENOSPC");
       } finally {
         this.#copierExited = copier.close();
       }

@@ -6,13 +6,14 @@
  * against their checksums as they are read, and the ObjectStore checks that the bytes arrive.
  */
 import { assert, closing } from "#base";
-import { requestOf } from "#datadir";
-import type { Timer } from "#io";
+import { requestOf, workingBytesOn } from "#datadir";
+import { DiskTooFull, type Timer } from "#io";
 import type { Lineage, LineageRecorder } from "#lineage";
 import type { SnapshotSource } from "#peer-api";
 import type { PacedTask } from "#scheduler";
 import { BackupStopped, MemberQuarantined } from "../errors.ts";
 import { COLLECT_BYTES, STALLED_MS } from "../limits.ts";
+import type { DirectoryStore } from "../location/directory-store.ts";
 import { writeLineageFile } from "../location/lineage-files.ts";
 import { pathIn } from "../location/location.ts";
 import { isPlain, nameSnapshotFile, type SnapshotFileName } from "../format/names.ts";
@@ -29,6 +30,7 @@ import type { BackupParts, BackupSource } from "../types.ts";
  * reads at most 500 records or 1 MiB.
  */
 const HASH_STEP_BYTES = 256 * 1024;
+const SPACE_CHECK_BYTES = 4 * 1024 * 1024;
 
 export interface Uploaded {
   readonly file: SnapshotFileName;
@@ -71,8 +73,16 @@ export class SnapshotUploader {
     // time during a long upload.
     async function* owned(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       const lineage = await lineageAt(source, recorder, before.index, applied.index);
+      let checkAt = 0;
+      let written = 0;
       for await (const chunk of chunks) {
         own.require(directory);
+        if (local !== undefined && written >= checkAt) {
+          checkAt = written + SPACE_CHECK_BYTES;
+          const size = { written, total: snapshot.sizeBytes, isExact: isVerified };
+          await requireSpace(local, size);
+        }
+        written += chunk.length;
         yield chunk;
       }
       await own.claim(directory, path, applied.index);
@@ -195,6 +205,21 @@ export class SnapshotUploader {
     }
     return { guard, progressed, end };
   }
+}
+
+/**
+ * Stops a snapshot before it fills the disk, which may be the member's own. Of a compressed file,
+ * only the largest possible size is known.
+ */
+async function requireSpace(
+  local: DirectoryStore,
+  { written, total, isExact }: { written: number; total: number; isExact: boolean },
+): Promise<void> {
+  const path = local.describe("");
+  const { freeBytes, totalBytes } = await local.disk.space(path);
+  const spareBytes = workingBytesOn(totalBytes);
+  if (freeBytes - spareBytes >= (isExact ? total - written : 0)) return;
+  throw new DiskTooFull(path, total + spareBytes, freeBytes + written);
 }
 
 /** Advances `recorder` over the entries that were applied while a snapshot was being opened. */

@@ -269,7 +269,7 @@ export const hostDisk: Disk = {
     }
   },
   async space(path) {
-    return diskSpaceOf(await fs.promises.statfs(path));
+    return diskSpaceOf(await fs.promises.statfs(path), process.geteuid?.());
   },
   async identify(path) {
     const isGone = ignoring("ENOENT", "ENOTDIR", "ESTALE");

@@ -2,6 +2,7 @@
 import { accessSync, constants, existsSync, statfsSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { humanBytes } from "#base";
+import { DiskTooFull } from "#io";
 import { HostError } from "../system/host-error.ts";
 import { mountPointOf } from "./mounts.ts";
 
@@ -58,8 +59,10 @@ export function explainFileError(error: unknown, fallbackPath?: string): Error {
     if (explain === undefined || path === undefined || "address" in cause || "url" in cause)
       continue;
     const verb = VERBS[syscall ?? "write"] ?? syscall ?? "write";
+    const need =
+      cause instanceof DiskTooFull ? `it needs about ${humanBytes(cause.neededBytes)}; ` : "";
     return new HostError(
-      `cannot ${verb} ${path} (${code}): ${explain(nearestExisting(path))}`,
+      `cannot ${verb} ${path} (${code}): ${need}${explain(nearestExisting(path))}`,
       error,
     );
   }

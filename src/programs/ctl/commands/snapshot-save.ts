@@ -51,13 +51,16 @@ export const snapshotSave: Command = {
 
 async function save(context: Context, member: MemberClient, path: string): Promise<string> {
   const draft = openDraft(path);
+  const size = { bytes: 0 };
   try {
-    const version = await fetchInto(context, member, draft.descriptor);
+    const version = await fetchInto(context, member, draft.descriptor, size);
     draft.commit();
     if (draft.ownerProblem !== undefined) context.io.stderr(`warning: ${draft.ownerProblem}\n`);
     return version;
   } catch (error) {
-    throw error instanceof CliError ? error : failed(saveErrorText(error as Error, path));
+    throw error instanceof CliError
+      ? error
+      : failed(saveErrorText(error as Error, path, size.bytes));
   } finally {
     draft[Symbol.dispose]();
   }
@@ -74,10 +77,11 @@ function openDraft(path: string): FileDraft {
 }
 
 /** Adds the local path to a write or sync error, so that nobody suspects the member's disk. */
-function saveErrorText(error: NodeJS.ErrnoException, path: string): string {
+function saveErrorText(error: NodeJS.ErrnoException, path: string, bytes: number): string {
   const isWrite = ["write", "fsync", "fdatasync"].includes(error.syscall ?? "");
   if (!isWrite) return error.message;
-  return `could not write snapshot: ${goText(error, `${path}.part`)}`;
+  const need = error.code === "ENOSPC" ? `; the snapshot needs ${humanBytes(bytes)}` : "";
+  return `could not write snapshot: ${goText(error, `${path}.part`)}${need}`;
 }
 
 /** Formats the error as Go does: `open /nope/s.db.part: no such file or directory`. */
@@ -86,11 +90,12 @@ function goText(error: NodeJS.ErrnoException, path = error.path): string {
   return `${error.syscall} ${path}: ${what}`;
 }
 
-/** Downloads the snapshot and verifies its digest. Returns the server's storage version. */
+/** Downloads and verifies the snapshot, and notes its `size`. Returns the storage version. */
 async function fetchInto(
   context: Context,
   member: MemberClient,
   descriptor: number,
+  size: { bytes: number },
 ): Promise<string> {
   const { io, flags } = context;
   // The transfer has no timeout by default, but an unreachable member fails at once.
@@ -105,6 +110,7 @@ async function fetchInto(
   let version = "";
   try {
     for await (const chunk of await member.snapshot(options)) {
+      size.bytes = totalOf(check.bytes + chunk.blob.length, chunk);
       appendFileSync(descriptor, chunk.blob);
       check.take(chunk.blob);
       if (check.bytes >= syncAt) {
@@ -112,7 +118,7 @@ async function fetchInto(
         sync.begin();
       }
       version = chunk.version || version;
-      bar.show(check.bytes, totalOf(check.bytes, chunk));
+      bar.show(check.bytes, size.bytes);
     }
   } finally {
     bar.end();

@@ -107,6 +107,7 @@ async function stageStore(
     snapshotPath: state.storePath,
     directory,
     newPoint: state.point,
+    needsWorkingSpace: true,
     keeps: (table, { key }) => !isEmpty && !isRewritten(table, key),
     finish: (backend) => {
       if (!isEmpty) describeCluster(backend, state);

@@ -18,6 +18,7 @@ function setUp(before: Pick<RepairEvent, "kind">[] = []) {
   };
   const state = {
     hasQuota: true,
+    putBytes: 0,
     isAlone: false,
     isDispensable: false,
     done: [] as string[],
@@ -31,6 +32,7 @@ function setUp(before: Pick<RepairEvent, "kind">[] = []) {
     alarms: {
       diskLow: (isScoped: boolean) => void state.done.push(isScoped ? "raise for one" : "raise"),
     },
+    sizes: () => ({ storeBytes: GIB, putBytes: state.putBytes }),
     hasQuota: () => state.hasQuota,
     isDispensable: () => state.isDispensable,
     tryTransferLeadership: () => Promise.resolve(void state.done.push("transfer leadership")),
@@ -49,17 +51,25 @@ function setUp(before: Pick<RepairEvent, "kind">[] = []) {
   return { monitor, raft, space, state, check };
 }
 
-test("DiskMonitor: a nearly full disk raises NOSPACE and logs one event, and so does free space (QU-02)", async () => {
-  const { monitor, space, check } = setUp();
-  assert.equal(monitor.hasSpace, false, "it is not measured yet");
-  assert.deepEqual([await check(), monitor.hasSpace], [[], true]);
-  space.freeBytes = GIB / 2;
-  assert.deepEqual(await check(), ["space", "raise"]);
-  assert.deepEqual(await check(), ["raise"], "the alarm may have been refused");
-  space.freeBytes = 1.4 * GIB;
-  assert.deepEqual([await check(), monitor.hasSpace], [[], false]);
-  space.freeBytes = 2 * GIB;
-  assert.deepEqual([await check(), monitor.hasSpace], [["space recovered"], true]);
+test("DiskMonitor: a disk fills up → puts stop only at the last space, and resume well above it (QU-02)", async () => {
+  const { monitor, space, check, state } = setUp();
+  const at = async (gibibytes: number) => {
+    space.freeBytes = gibibytes * GIB;
+    const done = await check();
+    monitor.tick(0);
+    return [done, monitor.hasSpace(false), monitor.hasSpace(true)];
+  };
+  assert.equal(monitor.hasSpace(false), false, "it is not measured yet");
+  assert.deepEqual(await at(100), [[], true, true]);
+  assert.deepEqual(await at(0.5), [["space"], true, false]);
+  assert.deepEqual(await at(0.1), [["raise"], false, false]);
+  assert.deepEqual(await at(0.15), [["raise"], false, false], "the alarm may have been refused");
+  await at(0.2);
+  assert.deepEqual(await at(0.2), [[], true, false]);
+  state.putBytes = 0.02 * GIB;
+  monitor.tick(100);
+  assert.deepEqual(state.done.splice(0), ["raise"], "a burst of puts");
+  assert.deepEqual(await at(2), [["space recovered"], true, true]);
   monitor.close();
 });
 

@@ -2,7 +2,7 @@
  * Responds to a nearly full disk with the NOSPACE alarm, and to a leader's slow disk with a
  * leadership transfer.
  */
-import { DiskSpace, type EventLog, type RepairEvent } from "#integrity";
+import { diskReserveOf, DiskSpace, type EventLog, type RepairEvent } from "#integrity";
 import type { Disk, DiskSpaceFound, Timers } from "#io";
 import type { AlarmRaiser } from "../cluster/alarm-raiser.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
@@ -24,6 +24,15 @@ const RETRY_ELECTION_TIMEOUTS = 2;
  * otherwise keep passing leadership around.
  */
 const TRANSFER_INTERVAL_MS = 60_000;
+/**
+ * Puts stop for the whole cluster only when the member could not go on otherwise. It needs `bytes`
+ * for the WAL, `storeShare` of the store for the pages that a compaction copies, and a multiple of
+ * what was put in the last second or two, since each byte goes to the WAL and to the store.
+ */
+const LAST_SPACE = { bytes: 8 * 1024 * 1024, storeShare: 0.1, putFactor: 6 };
+const PUTS_SAMPLE_MS = 1_000;
+/** Puts resume at this multiple of the space at which they stopped. */
+const RESUME_FACTOR = 1.5;
 
 export interface DiskMonitorOptions {
   readonly disk: Pick<Disk, "space">;
@@ -33,6 +42,8 @@ export interface DiskMonitorOptions {
   readonly alarms: Pick<AlarmRaiser, "diskLow">;
   /** Whether the store is within its quota and memory. If not, NOSPACE must stop all puts. */
   readonly hasQuota: () => boolean;
+  /** The size of the store, and of all that was put into it since it was opened. */
+  readonly sizes: () => { readonly storeBytes: number; readonly putBytes: number };
   /** Whether a quorum remains if this member can accept no more writes. */
   readonly isDispensable: () => boolean;
   /**
@@ -54,6 +65,10 @@ export class DiskMonitor {
   readonly #space: DiskSpace;
   #isLow: boolean;
   #hasSpace = false;
+  /** While puts are stopped for the disk, the free space at which they resume. */
+  #resumeBytes: number | undefined;
+  /** The store's `putBytes` at the last two samples. */
+  #puts = { older: 0, newer: 0, atMs: Number.NEGATIVE_INFINITY };
   #transferredAtMs = Number.NEGATIVE_INFINITY;
   #nowMs = 0;
   /** The local durable index at the last tick, and since when it has been stalled there. */
@@ -81,15 +96,58 @@ export class DiskMonitor {
     return this.#isLow;
   }
 
-  /** Whether the disks have been measured, and have enough space to clear NOSPACE. */
-  get hasSpace(): boolean {
-    return this.#hasSpace;
+  /** Whether the disks have been measured, and have enough space to clear such a NOSPACE alarm. */
+  hasSpace(isScoped: boolean): boolean {
+    if (this.#hasSpace || isScoped) return this.#hasSpace;
+    const isMeasured = this.#options.paths.every((path) => this.spaceAt(path) !== undefined);
+    return isMeasured && this.#resumeBytes === undefined && !this.#isBelow(RESUME_FACTOR);
   }
 
   /** Called several times a second. */
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
+    if (nowMs - this.#puts.atMs >= PUTS_SAMPLE_MS) {
+      const { putBytes } = this.#options.sizes();
+      this.#puts = { older: this.#puts.newer, newer: putBytes, atMs: nowMs };
+    }
+    // A burst of puts must not have to wait for the next check of the disk.
+    if (this.#isLow && this.#resumeBytes === undefined && this.#isBelow(1)) this.#raise();
+    const resumeBytes = this.#resumeBytes ?? 0;
+    if (this.#disks.every(({ freeBytes }) => freeBytes >= resumeBytes))
+      this.#resumeBytes = undefined;
     this.#watchLeader(nowMs);
+  }
+
+  get #disks(): DiskSpaceFound[] {
+    return this.#options.paths.flatMap((path) => this.spaceAt(path) ?? []);
+  }
+
+  #lastSpaceOf({ totalBytes }: DiskSpaceFound): number {
+    const { storeBytes, putBytes } = this.#options.sizes();
+    const { bytes, storeShare, putFactor } = LAST_SPACE;
+    const recentBytes = Math.max(0, putBytes - this.#puts.older);
+    const neededBytes = bytes + storeShare * storeBytes + putFactor * recentBytes;
+    return Math.min(neededBytes, diskReserveOf(totalBytes));
+  }
+
+  #isBelow(factor: number): boolean {
+    return this.#disks.some((disk) => disk.freeBytes < factor * this.#lastSpaceOf(disk));
+  }
+
+  get #isScoped(): boolean {
+    return this.#options.isDispensable() && this.#options.hasQuota();
+  }
+
+  /** Raises NOSPACE for this member alone if that is possible, and otherwise only if it must. */
+  #raise(): void {
+    const { alarms, replicas } = this.#options;
+    for (const disk of this.#disks) {
+      const lastBytes = this.#lastSpaceOf(disk);
+      if (disk.freeBytes < lastBytes) this.#resumeBytes ??= RESUME_FACTOR * lastBytes;
+    }
+    const isScoped = this.#isScoped;
+    if (!isScoped && this.#resumeBytes === undefined) return;
+    if (!replicas.includesSelf) alarms.diskLow(isScoped);
   }
 
   #watchLeader(nowMs: number): void {
@@ -152,25 +210,25 @@ export class DiskMonitor {
   }
 
   #onLowSpace(path: string, freeBytes: number, reserveBytes: number): void {
-    const { alarms, eventLog, raft, isDispensable, hasQuota, replicas } = this.#options;
-    const isMemberScoped = isDispensable() && hasQuota();
+    const { eventLog, raft, replicas } = this.#options;
+    const isMemberScoped = this.#isScoped;
     const raised = isMemberScoped
       ? "the NOSPACE alarm is raised for this member only; a quorum of the others has space"
-      : "the NOSPACE alarm is raised: writes that need space are rejected";
+      : "the NOSPACE alarm will refuse puts just before the disk is full";
     this.#hasSpace = false;
     if (!this.#isLow) {
       this.#isLow = true;
       eventLog.note({
         kind: "space",
         found: `${freeBytes} bytes are free on the disk of ${path}`,
-        why: `${reserveBytes} bytes are reserved for deletes, compactions and leases`,
+        why: `that is less than the reserve of ${reserveBytes} bytes`,
         done: replicas.includesSelf
           ? "no alarm is raised for a replica; free some space, because this replica " +
             "stops if its disk fills up"
           : raised,
       });
     }
-    if (!replicas.includesSelf) alarms.diskLow(isMemberScoped);
+    this.#raise();
     // Transfer leadership now. The member exits if its disk fills up, which would force an election
     // if it were still the leader.
     if (isMemberScoped && raft.isLeader && this.#mayTransfer) this.#transferLeadership();

@@ -28,7 +28,9 @@ import type { MemberEnvironment } from "../common/environment.ts";
 const SAVE_PEERS_RETRY_MS = 10_000;
 
 export interface FileMonitorOptions extends MemberEnvironment {
-  readonly state: CurrentState<"alarmSet" | "backend" | "machine" | "quota" | "stateBytes">;
+  readonly state: CurrentState<
+    "alarmSet" | "backend" | "machine" | "quota" | "stateBytes" | "store"
+  >;
   readonly raft: DiskMonitorOptions["raft"];
   readonly cluster: Pick<ClusterService, "tryTransferLeadership" | "voters">;
   readonly network: Pick<PeerNetwork, "connectedSinceMs">;
@@ -73,6 +75,10 @@ export class FileMonitor {
         options.alarms.hasNoSpace && state.current.alarmSet.isCapped
           ? this.#spaceAlarms.hasRoom
           : this.#hasRoom(0, 1),
+      sizes: () => ({
+        storeBytes: state.current.backend.sizeBytes().total,
+        putBytes: state.current.store.stats.putBytes,
+      }),
       isDispensable: () => this.#isDispensable(),
       tryTransferLeadership: () => cluster.tryTransferLeadership(),
       isAlone: () => stateRepair.isAlone,
@@ -80,7 +86,7 @@ export class FileMonitor {
     });
     this.#spaceAlarms = new SpaceAlarmClearer({
       ...options,
-      hasDiskSpace: () => this.#disk.hasSpace,
+      hasDiskSpace: (isScoped) => this.#disk.hasSpace(isScoped),
       hasRoom: (costBytes, share) => this.#hasRoom(costBytes, share),
     });
   }

@@ -5,7 +5,7 @@
 import type { AlarmSet } from "#alarm";
 import type { PeerNetwork } from "#peer-api";
 import { NONE } from "#raft";
-import { AlarmType } from "#wire";
+import { type AlarmMember, AlarmType } from "#wire";
 import type { AlarmRaiser } from "../cluster/alarm-raiser.ts";
 import type { RaftStatus } from "../replication/raft-status.ts";
 
@@ -27,7 +27,7 @@ export interface SpaceAlarmClearerOptions {
   readonly raft: Pick<RaftStatus, "isLeader" | "leader">;
   readonly network: Pick<PeerNetwork, "connectedSinceMs">;
   readonly alarms: Pick<AlarmRaiser, "clearNoSpace" | "isManual" | "refusedBytes">;
-  readonly hasDiskSpace: () => boolean;
+  readonly hasDiskSpace: (isScoped: boolean) => boolean;
   /** Whether a write stays within `share` of the quota and of the key index's memory. */
   readonly hasRoom: (costBytes: number, share: number) => boolean;
 }
@@ -51,11 +51,14 @@ export class SpaceAlarmClearer {
   /** Called several times a second. */
   tick(nowMs: number): void {
     const { id, raft, alarms, hasDiskSpace, hasRoom } = this.#options;
-    const ids = this.#clearable();
-    if (ids.length === 0) return this.#sinceMs.clear();
-    this.#sinceMs = new Map(ids.map((one) => [one, this.#sinceMs.get(one) ?? nowMs]));
-    if (raft.leader === NONE || !hasDiskSpace()) return;
-    for (const [memberId, sinceMs] of this.#sinceMs) {
+    const clearable = this.#clearable();
+    if (clearable.length === 0) return this.#sinceMs.clear();
+    const before = this.#sinceMs;
+    this.#sinceMs = new Map();
+    for (const { memberId, isScoped = false } of clearable) {
+      const sinceMs = before.get(memberId) ?? nowMs;
+      this.#sinceMs.set(memberId, sinceMs);
+      if (raft.leader === NONE || !hasDiskSpace(isScoped)) continue;
       if (memberId === id) {
         const isHeld = alarms.refusedBytes !== undefined && nowMs - sinceMs < HOLD_MS;
         if (!isHeld && this.hasRoom) alarms.clearNoSpace(id, "there is room again");
@@ -65,13 +68,13 @@ export class SpaceAlarmClearer {
     }
   }
 
-  #clearable(): bigint[] {
+  #clearable(): AlarmMember[] {
     const { id, state, raft, network, alarms } = this.#options;
-    return state.current.alarmSet.list().flatMap(({ alarm, memberId, isScoped = false }) => {
-      if (alarm !== AlarmType.NOSPACE || alarms.isManual(memberId)) return [];
-      if (memberId === id) return memberId;
+    return state.current.alarmSet.list().filter(({ alarm, memberId, isScoped = false }) => {
+      if (alarm !== AlarmType.NOSPACE || alarms.isManual(memberId)) return false;
+      if (memberId === id) return true;
       const isAbsent = network.connectedSinceMs(memberId) === undefined;
-      return raft.isLeader && isAbsent && !isScoped ? memberId : [];
+      return raft.isLeader && isAbsent && !isScoped;
     });
   }
 }

@@ -7,7 +7,7 @@
  */
 import { correctAfterEtcd } from "#apply";
 import { type AppliedPoint, type Backend, META_DIGEST } from "#backend";
-import { assert, errorText, exponentialBounds, Histogram } from "#base";
+import { assert, codeOf, errorText, exponentialBounds, Histogram } from "#base";
 import {
   type DataDirectory,
   encodeV2Store,
@@ -20,9 +20,10 @@ import {
   type SnapshotInbox,
   type SnapshotName,
   takeStore,
+  WORKING_BYTES,
 } from "#datadir";
 import type { TimelineReport } from "#integrity";
-import { type Clock, type Disk, type Logger, type Timers, yieldToLoop } from "#io";
+import { type Clock, type Disk, DiskTooFull, type Logger, type Timers, yieldToLoop } from "#io";
 import type { Permit } from "#lineage";
 import type { PeerNetwork, SnapshotArrival, SnapshotFormat, SnapshotSource } from "#peer-api";
 import type { MaintenancePacer } from "#scheduler";
@@ -52,6 +53,9 @@ import type { StateRepair } from "../repair/state-repair.ts";
 
 /** Marks a MsgSnap that replaces only the store, and leaves the log alone. */
 const RESYNC = Buffer.from("resync", "latin1");
+
+/** How long a snapshot that did not fit is reported, unless one succeeds. */
+const SHORTAGE_SHOWN_MS = 120_000;
 
 class StoreNotWanted extends Error {
   constructor() {
@@ -120,6 +124,8 @@ export class Snapshots {
    * If transfers keep failing, they alternate between the bbolt and native formats.
    */
   readonly #bboltNext = new Set<bigint>();
+  /** For each format, the last snapshot that did not fit on the disk. */
+  readonly #shortages = new Map<SnapshotFormat, { bytes: number; atMs: number }>();
   #isClosed = false;
 
   constructor(options: SnapshotsOptions) {
@@ -253,7 +259,9 @@ export class Snapshots {
     this.#arrivingCount += 1;
     try {
       await this.#receive(arrival, loop);
+      this.#shortages.clear();
     } catch (error) {
+      if (codeOf(error) === "ENOSPC") this.#noteShortage(arrival, error);
       this.#options.logger.warn("failed to receive a snapshot; the sender may retry", {
         error: errorText(error),
       });
@@ -261,6 +269,22 @@ export class Snapshots {
     } finally {
       this.#arrivingCount -= 1;
     }
+  }
+
+  #noteShortage({ format = "bbolt", sizeBytes = 0 }: SnapshotArrival, error: unknown): void {
+    const { state, clock } = this.#options;
+    // If the sender gives no size, this member's own store is the best guess.
+    const fileBytes = sizeBytes || state.current.backend.sizeBytes().inUse;
+    const importBytes = error instanceof DiskTooFull ? error.neededBytes : fileBytes;
+    const bytes = fileBytes + (format === "bbolt" ? importBytes : 0) + WORKING_BYTES;
+    this.#shortages.set(format, { bytes, atMs: clock.monotonicMs() });
+  }
+
+  /** If snapshots have just failed for lack of disk space, the free space that one needs. */
+  get neededDiskBytes(): number | undefined {
+    const sinceMs = this.#options.clock.monotonicMs() - SHORTAGE_SHOWN_MS;
+    const recent = [...this.#shortages.values()].filter(({ atMs }) => atMs > sinceMs);
+    return recent.length === 0 ? undefined : Math.min(...recent.map(({ bytes }) => bytes));
   }
 
   async #receive(arrival: SnapshotArrival, loop: Pick<ReadyLoop, "receive">): Promise<void> {
@@ -282,6 +306,7 @@ export class Snapshots {
       // A store received for a repair is read in full at once, so keep it in the OS page cache.
       isCold: arrival.isCold === true && !isResync,
       offset: arrival.offset,
+      sizeBytes: arrival.sizeBytes,
       chunks: arrival.chunks,
       checksum: () => arrival.checksum(),
     });

@@ -11,6 +11,8 @@ export interface MemberCapacity {
   /** The 99th percentile of recent WAL syncs; undefined if there were none. */
   readonly fsyncSeconds: number | undefined;
   readonly isDiskSlow: boolean;
+  /** Whether a nearly full disk is the only cause of this member's NOSPACE alarm. */
+  readonly isDiskOnlyCause: boolean;
   readonly history: Required<CompactionFacts>;
 }
 
@@ -29,6 +31,9 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
     },
     get isDiskSlow() {
       return syncs.disk.isSlow;
+    },
+    get isDiskOnlyCause() {
+      return disks.isDiskOnlyCause;
     },
     get history() {
       const { currentRevision: revision, compactRevision } = state.current.store;
@@ -54,6 +59,7 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
         inUse: state.current.quota.usedBytes,
         quotaBytes: state.current.quota.limitBytes,
       },
+      snapshotBytes: core.snapshots.neededDiskBytes,
       isDiskLow: disks.isDiskLow,
       disk: space && { ...space, reserveBytes: diskReserveOf(space.totalBytes) },
       memory: memory && {

@@ -38,6 +38,8 @@ export interface CapacityFacts {
   readonly store: { readonly total: number; readonly inUse: number; readonly quotaBytes: number };
   /** Whether the disk of the WAL or of the store has less free space than its reserve. */
   readonly isDiskLow: boolean;
+  /** The free space that a snapshot needs, if snapshots fail for lack of it. */
+  readonly snapshotBytes?: number | undefined;
   /** The store's disk; undefined until it has been measured. */
   readonly disk: (DiskSpaceFound & { readonly reserveBytes: number }) | undefined;
   /**
@@ -52,9 +54,8 @@ export interface CapacityFacts {
 }
 
 export function capacityFindings(facts: CapacityFacts): Finding[] {
-  const { name, place, hasNoSpace, store, disk, memory, slowSyncSeconds, waitsFor } = facts;
-  const found =
-    hasNoSpace && facts.isDiskOnlyCause !== true ? causesOfNoSpace(facts) : nearLimits(facts);
+  const { name, place, store, disk, memory, slowSyncSeconds, waitsFor } = facts;
+  const found = spaceFindings(facts);
   if (memory !== undefined && memory.usedBytes > MEMORY_WARNED_SHARE * memory.limitBytes) {
     const percent = percentOf(memory.usedBytes / memory.limitBytes);
     const limit = humanBytes(memory.limitBytes);
@@ -68,6 +69,16 @@ export function capacityFindings(facts: CapacityFacts): Finding[] {
     found.push(diagnose("slow-disk", { name, place, p99: secondsText(slowSyncSeconds), waitsFor }));
   }
   return found;
+}
+
+function spaceFindings(facts: CapacityFacts): Finding[] {
+  const { name, place, hasNoSpace, disk, snapshotBytes } = facts;
+  // The store and the alarms of a member that waits for a snapshot are out of date.
+  if (snapshotBytes !== undefined && disk !== undefined) {
+    const sizes = { free: humanBytes(disk.freeBytes), needed: humanBytes(snapshotBytes) };
+    return [diagnose("snapshot-does-not-fit", { name, place, ...sizes })];
+  }
+  return hasNoSpace && facts.isDiskOnlyCause !== true ? causesOfNoSpace(facts) : nearLimits(facts);
 }
 
 /**
