@@ -15,7 +15,7 @@ const flags = flagsOf(
   USAGE,
 );
 
-/** Fills a new member and defragments it, which is etcd's best case. Returns a reader of metrics. */
+/** Fills a new member and defragments it, which is etcd's best case. Returns its metrics. */
 async function measure(kind: Kind, valueBytes: number): Promise<(metric: string) => number> {
   const server = await start(kind);
   try {

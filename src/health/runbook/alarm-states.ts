@@ -19,7 +19,7 @@ const DISARM = `\`${DISARM_COMMAND}\``;
 const PUTS_REFUSED = "puts are refused, while reads and deletes work";
 
 type NoSpaceFacts = CompactionFacts & {
-  /** Set if the member clears the alarm once there is room. etcd and 0.8.0 do not. */
+  /** Set if the member clears the alarm once there is space. etcd and 0.8.0 do not. */
   readonly clearsItself?: true | undefined;
   /** The key prefixes that take the most space, with their history. Shown only to root. */
   readonly prefixes?: readonly { readonly prefix: string; readonly size: string }[] | undefined;

@@ -1,4 +1,4 @@
-/** What the chart makes of a running cluster, with helm's `lookup` answered by a stand-in API server. */
+/** The chart in a running cluster, with helm's `lookup` answered by a stand-in API server. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** Work that does not fit on a member's disk leaves the member as it was, and says what it needs. */
+/** Work that does not fit on the disk leaves the member as it was, and says what it needs. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
@@ -36,7 +36,9 @@ test("full disk: a sole member → takes puts until the last space, and Status l
   await write(member, 20);
   await member.restart();
   disk.leaveFree(20 * MB);
-  await poll("the disk is measured", () => member.server.log.includes("bytes are free on the disk"));
+  await poll("the disk is measured", () =>
+    member.server.log.includes("bytes are free on the disk"),
+  );
   assert.ok((await put()).ok);
   const { refusal } = await member.client.call(METHODS.defragment, {});
   assert.match(refusal?.message ?? "", /store\): about 3\d MB are needed, and \d+ MB are free/);
@@ -54,7 +56,12 @@ test("full disk: a snapshot from the leader does not fit → health says what it
   const disk = memoryDisk("size=900M");
   const cluster = await ProcessCluster.start("holdfast", {
     members: 3,
-    flags: [QUOTA, "--snapshot-count=10", "--snapshot-catchup-entries=1", "--backend-batch-interval=100ms"],
+    flags: [
+      QUOTA,
+      "--snapshot-count=10",
+      "--snapshot-catchup-entries=1",
+      "--backend-batch-interval=100ms",
+    ],
     directoryOf: (name) => (name === "m3" ? disk.path : temporaryDirectory(name)),
   });
   t.after(() => cluster.dispose());

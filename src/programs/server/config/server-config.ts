@@ -214,8 +214,8 @@ function retentionOf({ flags, isSet }: ParsedFlags, warnings: string[]): Retenti
       return { mode, periodMs: periodMs || SPACE_RETENTION_MS };
     }
     throw new ConfigError(
-      "--auto-compaction-mode=space needs a retention above 0; remove --auto-compaction-retention " +
-        "to keep at least 5m, or remove the mode to turn automatic compaction off",
+      "--auto-compaction-mode=space needs a retention above 0; omit --auto-compaction-retention " +
+        "to keep at least 5m, or omit the mode to turn automatic compaction off",
     );
   }
   if (periodMs === 0) return { mode: "off" };

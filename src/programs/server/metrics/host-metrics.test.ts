@@ -44,7 +44,8 @@ async function memberAtRest(): Promise<Member> {
   recovered.eventLog.counts.set("damage", 1).set("space recovered", 2);
   cluster.changes.promotionFailures.set("MemberLearnerNotReady", 2);
   cluster.leadership.changes = 3;
-  alarms.noSpace();
+  // The alarm stays, because this write will never fit.
+  alarms.noSpace(Infinity);
   // Free disk space is checked every few seconds.
   await service.pass(10_000);
   return member;

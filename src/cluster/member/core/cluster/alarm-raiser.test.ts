@@ -102,10 +102,10 @@ test("AlarmRaiser: NOSPACE from an operator → remembered over a restart, until
 test("AlarmRaiser: NOSPACE is not cleared while a proposal to raise it is in flight (QU-02)", () => {
   const { proposed, raiser } = setUp();
   raiser.diskLow(false);
-  raiser.clearNoSpace(1n, "there is room");
+  raiser.clearNoSpace(1n, "there is space");
   assert.equal(proposed.length, 1);
   proposed[0]?.waiter.done({ kind: "leaseCheckpoint" });
-  raiser.clearNoSpace(1n, "there is room");
+  raiser.clearNoSpace(1n, "there is space");
   const alarm = { action: AlarmAction.DEACTIVATE, memberId: 1n, alarm: AlarmType.NOSPACE };
   assert.deepEqual(proposed[1]?.operation, { kind: "alarm", alarm });
 });

@@ -73,8 +73,8 @@ export class FileMonitor {
       paths: [paths.wal, paths.store],
       hasQuota: () =>
         options.alarms.hasNoSpace && state.current.alarmSet.isCapped
-          ? this.#spaceAlarms.hasRoom
-          : this.#hasRoom(0, 1),
+          ? this.#spaceAlarms.hasCapacity
+          : this.#hasCapacity(0, 1),
       sizes: () => ({
         storeBytes: state.current.backend.sizeBytes().total,
         putBytes: state.current.store.stats.putBytes,
@@ -87,12 +87,12 @@ export class FileMonitor {
     this.#spaceAlarms = new SpaceAlarmClearer({
       ...options,
       hasDiskSpace: (isScoped) => this.#disk.hasSpace(isScoped),
-      hasRoom: (costBytes, share) => this.#hasRoom(costBytes, share),
+      hasCapacity: (costBytes, share) => this.#hasCapacity(costBytes, share),
     });
   }
 
   /** Whether the quota and the key index allow a write. They do not bind a learner. */
-  #hasRoom(costBytes: number, share: number): boolean {
+  #hasCapacity(costBytes: number, share: number): boolean {
     const { id, state, cluster, settings } = this.#options;
     if (!cluster.voters.includes(id)) return true;
     const { quota, stateBytes } = state.current;
@@ -181,7 +181,7 @@ export class FileMonitor {
   /** Whether that disk is the only cause of this member's NOSPACE alarm. */
   get isDiskOnlyCause(): boolean {
     const { id, alarms } = this.#options;
-    return this.#disk.isLow && !alarms.isManual(id) && this.#spaceAlarms.hasRoom;
+    return this.#disk.isLow && !alarms.isManual(id) && this.#spaceAlarms.hasCapacity;
   }
 
   get storeDiskSpace(): DiskSpaceFound | undefined {

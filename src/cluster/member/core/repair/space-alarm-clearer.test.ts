@@ -20,7 +20,7 @@ function setUp(alarm: Partial<AlarmMember> = {}) {
     network: { connectedSinceMs: () => (world.isConnected ? 0 : undefined) },
     alarms,
     hasDiskSpace: () => world.hasDiskSpace,
-    hasRoom: (costBytes, share) => world.usedBytes + costBytes < share * 1_000,
+    hasCapacity: (costBytes, share) => world.usedBytes + costBytes < share * 1_000,
   });
   const clearsAt = (nowMs: number, change: Partial<typeof world> = {}): boolean => {
     Object.assign(world, change);

@@ -17,7 +17,7 @@ const CLEARED_SHARE = 0.9;
 const HOLD_MS = 5_000;
 /**
  * The leader clears the alarm of a member that has been disconnected for this long, since that
- * member cannot. If it returns without room, it raises the alarm again.
+ * member cannot. If it returns without space, it raises the alarm again.
  */
 const ABSENT_MS = 30_000;
 
@@ -29,7 +29,7 @@ export interface SpaceAlarmClearerOptions {
   readonly alarms: Pick<AlarmRaiser, "clearNoSpace" | "isManual" | "refusedBytes">;
   readonly hasDiskSpace: (isScoped: boolean) => boolean;
   /** Whether a write stays within `share` of the quota and of the key index's memory. */
-  readonly hasRoom: (costBytes: number, share: number) => boolean;
+  readonly hasCapacity: (costBytes: number, share: number) => boolean;
 }
 
 export class SpaceAlarmClearer {
@@ -42,15 +42,17 @@ export class SpaceAlarmClearer {
   }
 
   /** Whether the quota and the key index allow this member's own alarm to be cleared. */
-  get hasRoom(): boolean {
-    const { alarms, hasRoom } = this.#options;
+  get hasCapacity(): boolean {
+    const { alarms, hasCapacity } = this.#options;
     const { refusedBytes } = alarms;
-    return refusedBytes === undefined ? hasRoom(0, 1) : hasRoom(refusedBytes, CLEARED_SHARE);
+    return refusedBytes === undefined
+      ? hasCapacity(0, 1)
+      : hasCapacity(refusedBytes, CLEARED_SHARE);
   }
 
   /** Called several times a second. */
   tick(nowMs: number): void {
-    const { id, raft, alarms, hasDiskSpace, hasRoom } = this.#options;
+    const { id, raft, alarms, hasDiskSpace, hasCapacity } = this.#options;
     const clearable = this.#clearable();
     if (clearable.length === 0) return this.#sinceMs.clear();
     const before = this.#sinceMs;
@@ -61,9 +63,9 @@ export class SpaceAlarmClearer {
       if (raft.leader === NONE || !hasDiskSpace(isScoped)) continue;
       if (memberId === id) {
         const isHeld = alarms.refusedBytes !== undefined && nowMs - sinceMs < HOLD_MS;
-        if (!isHeld && this.hasRoom) alarms.clearNoSpace(id, "there is room again");
-      } else if (nowMs - sinceMs >= ABSENT_MS && hasRoom(0, CLEARED_SHARE)) {
-        alarms.clearNoSpace(memberId, "the leader has room, and the member is not connected");
+        if (!isHeld && this.hasCapacity) alarms.clearNoSpace(id, "there is space again");
+      } else if (nowMs - sinceMs >= ABSENT_MS && hasCapacity(0, CLEARED_SHARE)) {
+        alarms.clearNoSpace(memberId, "the leader has space, and the member is not connected");
       }
     }
   }

@@ -10,7 +10,6 @@ import {
   decodeRaftRequest,
   emptyPutRequest,
   type RaftOperation,
-  type RaftRequestHeader,
   readRaftRequestHeader,
 } from "#wire";
 import { FORWARDED_BYTES_MAX, PROPOSALS_MAX, QUEUED_BYTES_MAX } from "../common/limits.ts";
@@ -70,7 +69,7 @@ function setUp() {
 }
 
 test("Proposer: queues an entry with a new request ID and wakes the driver", () => {
-  const { proposals, answers, world, proposer, propose } = setUp();
+  const { proposals, answers, world, propose } = setUp();
   propose();
   propose();
   assert.equal(world.wakes, 2);

@@ -60,7 +60,7 @@ const TOO_MANY_LEASES = new EtcdError(
 );
 
 /**
- * The share of the quota that the store may reach while automatic compaction makes room, as after
+ * The share of the quota that the store may reach while automatic compaction frees space, as after
  * a burst of writes. Beyond it, writes wait for the compaction.
  */
 const OVERDRAWN_SHARE = 1.25;
@@ -76,7 +76,7 @@ export class Proposer {
   failed = 0;
   observer: ChangeObserver | undefined;
   onQuotaExceeded: ((costBytes: number) => void) | undefined;
-  /** Whether automatic compaction is about to make room, so that writes may overdraw the quota. */
+  /** Whether automatic compaction is about to free space, so that writes may overdraw the quota. */
   mayFreeSpace: (() => boolean) | undefined;
   memoryLimit: MemoryLimit | undefined;
   /**
@@ -175,11 +175,11 @@ export class Proposer {
     driver.wakeFor(proposals.size);
   }
 
-  /** Releases the writes that wait for a compaction, once there is room or no more will come. */
+  /** Releases the writes that wait for a compaction, once there is space or no more will come. */
   recheckSpace(): void {
     if (!this.#isSpaceAwaited) return;
-    const hasRoom = this.#options.state.current.quota.admits(1, OVERDRAWN_SHARE);
-    if (!hasRoom && this.mayFreeSpace?.() === true) return;
+    const hasCapacity = this.#options.state.current.quota.admits(1, OVERDRAWN_SHARE);
+    if (!hasCapacity && this.mayFreeSpace?.() === true) return;
     this.#isSpaceAwaited = false;
     this.releaseHeld();
   }

@@ -1,6 +1,6 @@
 /**
- * The space quota, checked before a request is proposed. It counts the size of the records, which is
- * less than etcd's file takes for them, or the pages in use if compression makes that less still.
+ * The space quota, checked before a request is proposed. It counts the records, which take less
+ * than etcd's file does, or the pages in use if compression makes those less still.
  * What a compaction frees is thus available without a defragmentation. The store's fixed pages do
  * not count, or a small quota could never be met again.
  */

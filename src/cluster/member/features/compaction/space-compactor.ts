@@ -2,7 +2,7 @@
  * `--auto-compaction-mode space`: compacts the oldest history when the store or the key index nears
  * its limit, and only as far as that needs.
  *
- * Every voter judges its own store, because quotas, disks and compression may differ, and the
+ * Every voter checks its own store, because quotas, disks and compression may differ, and the
  * leader may be an etcd member. Followers act later than the leader, so that normally only the
  * leader proposes.
  */

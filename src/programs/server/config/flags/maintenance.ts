@@ -9,16 +9,16 @@ export const MAINTENANCE_FLAGS = {
     agreement: "none",
     default: "periodic",
     help:
-      "What history to keep: space for as much as fits the quota, periodic for a time, or revision " +
-      "for a number of revisions.",
+      "What history to keep: space for as much as fits the quota, periodic for a time, or " +
+      "revision for a number of revisions.",
   },
   "auto-compaction-retention": {
     kind: "string",
     agreement: "effect",
     default: "0",
     help:
-      "History to retain: hours (1), a duration (30m), or a number of revisions. In space mode it " +
-      "is the least to retain, 5m by default. In the other modes, 0 disables automatic compaction.",
+      "History to retain: hours (1), a duration (30m), or a number of revisions. In space mode " +
+      "it is the least to retain, 5m by default. Otherwise 0 disables automatic compaction.",
   },
   "compaction-batch-limit": {
     kind: "int",
