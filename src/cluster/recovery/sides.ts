@@ -3,8 +3,8 @@
  *
  * 1. The side that an operator chose, after being shown both.
  * 2. The side that already serves. A side that starts later waits, and goes on waiting.
- * 3. A recovery that has accepted writes. So does a restore that has, unless the original serves
- *    too: nobody was asked before a restore. One that has no writes gives way to the original.
+ * 3. A recovery that has accepted writes. So does a restore or --force-new-cluster, unless the
+ *    original serves too, since nobody was asked. One that has no writes gives way to the original.
  * 4. If both serve, the side with more voters. Otherwise the IDs.
  *
  * Invariant: two sides with the same facts rank each other the same way.
@@ -102,7 +102,8 @@ function claimOf(host: HostFacts, other: HostFacts, bothServe: boolean): number 
   const origin = originOf(host, other);
   if (origin !== undefined) {
     if (!hasAcceptedWrites(host, other)) return Claim.UNUSED;
-    return origin === "restored" && bothServe ? Claim.UNASKED : Claim.USED;
+    const wasAsked = origin === "recovered" && !hasRemoved(host, other);
+    return bothServe && !wasAsked ? Claim.UNASKED : Claim.USED;
   }
   if (lineage?.spans.length === 0 && lineage.unnamedUpTo === 0) return Claim.NO_DATA;
   return isWithout(other.lineage, lineage) ? Claim.OWN_WRITES : Claim.NO_OWN_WRITES;

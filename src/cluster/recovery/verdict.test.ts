@@ -161,6 +161,7 @@ test("verdictOn: a member was forced to run alone → the majority that it remov
   const forced = { ...alone("c", { removed: ["a", "b"] }), cluster: CLUSTER };
   assert.equal(fenced(A, forced), "a");
   assert.equal(fenced(serving(A), forced), "c");
+  assert.equal(fenced(serving(A), serving(forced)), "c");
 });
 
 /** `self` after it has found that the side of `others` serves. */

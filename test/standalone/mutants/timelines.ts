@@ -233,7 +233,7 @@ export const TIMELINES: readonly Mutant[] = [
     name: "split-restore-outranks-majority",
     story:
       "Holdfast 0.8: one write to a host that was restored behind a partition stopped the majority.",
-    patches: [{ file: SIDES, search: '"restored" && bothServe', replace: '"restored" && false' }],
+    patches: [{ file: SIDES, search: "bothServe && !wasAsked", replace: "false" }],
     trial: { kind: "test", file: "test/simulated/fleet/sim.test.ts", name: "stray host" },
   },
   {
