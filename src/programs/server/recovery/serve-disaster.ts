@@ -122,9 +122,13 @@ export function serveDisaster(options: DisasterOptions): ReturnType<typeof serve
       const chosen = plan.kind === "restore" ? host.report() : before;
       if (plan.isContested) await untilOthersStop(host, pause);
       if (hasGivenWay(chosen, host.report())) throw new Error(CHOSEN_TOO);
-      if (plan.kind === "restore")
-        await discardLateWrites(host, plan, () => backupsOrError(options), pause);
-      return text;
+      if (plan.kind !== "restore") return text;
+      return discardLateWrites(host, plan, () => backupsOrError(options), pause).then(
+        () => text,
+        (error: unknown) =>
+          `${text}WARNING: some hosts may stay out for their last writes (${errorText(error)}); ` +
+          'run "holdfast disaster" here if "holdfast health" asks for it.\n',
+      );
     },
   });
 }
