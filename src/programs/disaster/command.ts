@@ -150,7 +150,12 @@ const RESTORE: DisasterCommand = {
   run: ({ io }, directories, flags) =>
     exitWith(
       (async () => {
-        const restore = { flags, env: io.env ?? {}, restoreDraft: io.restoreDraft };
+        const restore = {
+          flags,
+          env: io.env ?? {},
+          restoreDraft: io.restoreDraft,
+          stderr: (text: string) => io.stderr(text),
+        };
         const directory = directoryIn(directories, io);
         const exitCode = await inDialog(directory, true, flags, io, (dialog) =>
           restoreThroughAgent(directory, dialog, restore),

@@ -78,7 +78,7 @@ import { type IntactSurvivor, isIntact } from "./verdict.ts";
 export const REVISION_BUMP = 1_000_000_000;
 
 /** Space needed besides the store's copy: one WAL segment, plus growth from replaying the WAL. */
-const RESERVE_BYTES = SEGMENT_BYTES + 64_000_000;
+export const RESERVE_BYTES = SEGMENT_BYTES + 64_000_000;
 
 export interface RecoverOptions {
   readonly disk: Disk;

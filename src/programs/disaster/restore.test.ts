@@ -3,6 +3,7 @@ import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { openLmdbBackend, openStoreReadOnly } from "#backend";
 import { closing } from "#base";
+import { hostDisk } from "#host";
 import { RECORDS } from "#wire";
 import { readRecord } from "../../cluster/fleet/record.ts";
 import { makeMember, temporary } from "../../../test/support/fixtures/disaster.ts";
@@ -68,6 +69,31 @@ test("restore: a signal → removes the draft before the yes, and leaves it to t
     exit.mock.calls.map((call) => call.arguments[0]),
     [129, 129],
   );
+});
+
+test("restore: the draft is filling the member's disk → it is removed before the disk is full", async (t) => {
+  const directory = temporary(t);
+  const server = await serveRestore(directory, async () => "");
+  t.after(() => server.close());
+  const exited = Promise.withResolvers();
+  t.mock.method(process, "exit", exited.resolve);
+  const restoreDraft = async (draft) => {
+    await makeMember(draft.directory);
+    t.mock.method(hostDisk, "space", async () => ({ freeBytes: 100_000_000 }));
+    const code = await exited.promise;
+    throw new Error(`exited with ${code}, ${hasDraft(directory) ? "with" : "without"} the draft`);
+  };
+  let said = "";
+  const restore = { flags: { isGiven: () => false }, env: {}, restoreDraft };
+  await assert.rejects(
+    restoreThroughAgent(
+      directory,
+      { stdout: () => {} },
+      { ...restore, stderr: (text) => (said = text) },
+    ),
+    /exited with 1, without the draft/,
+  );
+  assert.match(said, /nothing was changed, because the restore would fill the disk of /);
 });
 
 test("restore: the command is gone when the server is done → the server removes the draft", async (t) => {

@@ -9,16 +9,19 @@ import { randomBytes } from "node:crypto";
 import { lstatSync, readdirSync, rmSync } from "node:fs";
 import { constants, devNull } from "node:os";
 import { openStoreReadOnly } from "#backend";
+import { humanBytes } from "#base";
 import type { CliOutput, Flags } from "#cli";
 import { entryAt, entryName, inspectStoredWrites, pathsOf } from "#datadir";
 import { hostDisk } from "#host";
 import { restoreText } from "#recovery";
 import { type AgentReply, askAgent, type RestoreSite } from "./agent-socket.ts";
+import { RESERVE_BYTES } from "./recover.ts";
 import { confirm, type Dialog, UNCHANGED } from "./with-agent.ts";
 
 type Env = NonNullable<CliOutput["env"]>;
 
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+const SPACE_CHECK_MS = 20;
 const CREDENTIALS_VARIABLE = /^AWS_(ACCESS_KEY_ID|PROFILE|\w+_FILE)$/;
 
 /** Builds the draft with the code of `utl snapshot restore`, which this module cannot import. */
@@ -36,13 +39,14 @@ interface Restore {
   readonly flags: Flags;
   readonly env: Env;
   readonly restoreDraft: RestoreDraft;
+  readonly stderr: (text: string) => void;
 }
 
 /** Returns whether the cluster was restored, or undefined if nothing runs on the directory. */
 export async function restoreThroughAgent(
   directory: string,
   dialog: Dialog,
-  { flags, env, restoreDraft }: Restore,
+  { flags, env, restoreDraft, stderr }: Restore,
 ): Promise<boolean | undefined> {
   const first = await askAgent(directory, "restore");
   if (first === undefined) return undefined;
@@ -76,10 +80,23 @@ export async function restoreThroughAgent(
     const source = isGiven
       ? { env, allowsInstanceMetadata: false }
       : { ...access, env: bucketEnv(env, access.env, isOwnServer(directory)) };
+    // The draft's size is not known in advance, and the member must go on writing to this disk.
+    const checkSpace = async (): Promise<void> => {
+      if ((await hostDisk.space(directory)).freeBytes >= RESERVE_BYTES) return;
+      remove(draft);
+      stderr(
+        `Error: nothing was changed, because the restore would fill the disk of ${directory}; ` +
+          "it needs space for two copies of the restored store, and " +
+          `${humanBytes(RESERVE_BYTES)} more\n`,
+      );
+      process.exit(1);
+    };
+    await checkSpace();
+    const checking = setInterval(() => void checkSpace(), SPACE_CHECK_MS);
     const { newestRevision, notes } = await restoreDraft(
       { ...source, from, directory: draft, name, peerUrls },
       flags,
-    );
+    ).finally(() => clearInterval(checking));
     const { logged } = await inspectStoredWrites(
       { disk: hostDisk, paths: pathsOf(draft) },
       (store) => openStoreReadOnly(store, "structure"),
