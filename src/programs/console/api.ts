@@ -218,6 +218,8 @@ export interface ChangeView {
 export interface RevisionWindow {
   readonly last: number;
   readonly width: number;
+  /** An earlier revision up to which there are many changes, if one is known. */
+  readonly busy?: number;
 }
 
 /** The keys `<name>/<lease>`, in the order of their creation. */

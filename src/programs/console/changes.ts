@@ -1,16 +1,17 @@
 /**
  * Lists the recent changes under a prefix, newest first. The API has only watches for that, which
  * run forwards. So each call replays one window of revisions, and proposes the window before it: a
- * wider one if it found little, and a narrower one if there was too much to replay.
+ * wider one if it found little. If there was too much to replay, it bisects what is left.
  */
 import { type Client, CompactedError, type WatchEvent } from "#client";
-import type { ChangeView, ResponseOf } from "./api.ts";
+import type { ChangeView, ResponseOf, RevisionWindow } from "./api.ts";
 import { currentRevision, watchPrefix } from "./keys.ts";
 import type { Monitor } from "./monitor.ts";
 import { type RequestFields, RequestRefused } from "./request.ts";
 import { excerptOf } from "./values.ts";
 
-const WINDOW = { revisionsFirst: 200, growth: 16, events: 5_000, bytes: 16 * 1024 * 1024 };
+/** etcd sends 1 000 revisions at a time, and scans all later ones each time. So one must do. */
+const WINDOW = { revisionsFirst: 200, growth: 16, events: 999, bytes: 16 * 1024 * 1024 };
 const CHANGES_MAX = 50;
 const KEYS_SHOWN = 5;
 const REPLAY_MS_MAX = 12_000;
@@ -54,8 +55,12 @@ export async function readChanges(
     }
   }
   if ("overflowsAt" in replayed) {
-    const next = { last, width: Math.ceil((last - replayed.overflowsAt) / 2) };
-    return { changes: [], revision, next, compacted: undefined };
+    return {
+      changes: [],
+      revision,
+      next: upperHalf(replayed.overflowsAt, last),
+      compacted: undefined,
+    };
   }
   const all = [...Map.groupBy(replayed.events, ({ kv }) => kv.modRevision)];
   const changes = all
@@ -72,8 +77,15 @@ export async function readChanges(
     return { changes, revision, next, compacted: undefined, omitted };
   }
   const isOver = compacted !== undefined || first <= FIRST_WRITE;
-  const next = isOver ? undefined : { last: first - 1, width: width * WINDOW.growth };
+  const busy = fields.has("busy") ? fields.count("busy") : undefined;
+  const wider = { last: first - 1, width: width * (busy === undefined ? WINDOW.growth : 2) };
+  const isFar = busy !== undefined && wider.last - busy > WINDOW.revisionsFirst;
+  const next = isOver ? undefined : isFar ? upperHalf(busy, wider.last) : wider;
   return { changes, revision, next, compacted, omitted };
+}
+
+function upperHalf(busy: number, last: number): RevisionWindow {
+  return { last, width: Math.ceil((last - busy) / 2), busy };
 }
 
 /** The events of the revisions from `first` to `last`, unless they exceed the window's limits. */
