@@ -14,7 +14,7 @@ import {
   pollLoad,
   RootNeeded,
 } from "#health-report";
-import { assessPoll, tlsHintOf } from "#verdict";
+import { assessPoll, type ClusterPoll, tlsHintOf } from "#verdict";
 import type { ClusterView, FleetView, ChartSample } from "./api.ts";
 import {
   type ClusterState,
@@ -59,6 +59,8 @@ export class Monitor {
   #refreshing: Promise<void> | undefined;
   #refreshedAtMs = Number.NEGATIVE_INFINITY;
   #hasContact = true;
+  /** Aborted to drop the result of the running poll. Undefined if that replaces a dropped one. */
+  #droppable: AbortController | undefined;
 
   constructor(client: Client, endpoints: KnownEndpoints, tls: TlsOptions | undefined) {
     this.#client = client;
@@ -81,6 +83,7 @@ export class Monitor {
 
   /** Says why the cluster serves no reads, if it does not. It needs no permission. */
   async checkContact(): Promise<string | undefined> {
+    const atMs = Date.now();
     const problem = await this.#client.cluster
       .memberList({ timeoutMs: CONTACT_TIMEOUT_MS, requireLeader: true })
       .then(
@@ -88,30 +91,50 @@ export class Monitor {
         // Refused credentials are a response too. Each page reports them.
         (error: unknown) => (isAboutCredentials(error) ? undefined : refusalOf(error).message),
       );
-    // The last poll is out of date if contact has just been lost or regained.
-    if (this.#hasContact !== (problem === undefined)) void this.refresh(0);
-    this.#hasContact = problem === undefined;
-    return problem;
+    if (this.#hasContact !== (problem === undefined) && !this.#closed.signal.aborted) {
+      this.#hasContact = problem === undefined;
+      this.timeline.observeService(this.#hasContact ? Date.now() : atMs, this.#hasContact);
+      // Replace a running poll, which would mix what was before and after. Keep one that is a
+      // replacement itself, so that some poll ends even if contact comes and goes.
+      if (this.#refreshing === undefined) this.#startPoll(new AbortController());
+      else if (this.#droppable !== undefined) this.#startPoll(undefined);
+    }
+    // A failed poll knows more, such as that a TLS flag is missing.
+    return problem && (this.failure?.message ?? problem);
   }
 
   /** Polls the cluster, unless the last poll is less than `ageMsMax` old. Never rejects. */
   async refresh(ageMsMax = PERIOD_MS): Promise<void> {
-    if (performance.now() - this.#refreshedAtMs < ageMsMax) return await this.#refreshing;
+    const isDue = performance.now() - this.#refreshedAtMs >= ageMsMax;
+    if (isDue && this.#refreshing === undefined) this.#startPoll(new AbortController());
+    while (this.#refreshing !== undefined) await this.#refreshing;
+  }
+
+  #startPoll(droppable: AbortController | undefined): void {
+    this.#droppable?.abort();
+    this.#droppable = droppable;
+    const isDropped = (): boolean => droppable?.signal.aborted === true;
     const atMs = Date.now();
-    this.#refreshing ??= this.#observe(atMs)
+    this.#refreshing = this.#observe(atMs, isDropped)
       .catch((error: Error) => {
-        const { message } = error;
-        const remedy = "Check that the members are running, and the console's --endpoints.";
-        const text = `${message}${tlsHintOf(error)}. ${remedy}`;
-        this.#state =
-          error instanceof RequestRefused ? error : new RequestRefused("unavailable", text);
-        if (!(error instanceof RequestRefused)) this.timeline.observeSilence(atMs, message);
+        if (!isDropped()) this.#fail(atMs, error);
       })
       .finally(() => {
+        if (isDropped()) return;
         this.#refreshing = undefined;
         this.#refreshedAtMs = performance.now();
       });
-    await this.#refreshing;
+  }
+
+  #fail(atMs: number, error: Error): void {
+    if (error instanceof RequestRefused) {
+      this.#state = error;
+      return;
+    }
+    const remedy = "Check that the members are running, and the console's --endpoints.";
+    const text = `${error.message}${tlsHintOf(error)}. ${remedy}`;
+    this.#state = new RequestRefused("unavailable", text);
+    this.timeline.observeSilence(atMs, error.message);
   }
 
   async cluster(): Promise<ClusterView> {
@@ -142,7 +165,7 @@ export class Monitor {
     this.#closed.abort();
   }
 
-  async #observe(atMs: number): Promise<void> {
+  async #observe(atMs: number, isDropped: () => boolean): Promise<void> {
     const failures: unknown[] = [];
     const responders = new Map<string, bigint>();
     const reader = this.#reader(failures, responders);
@@ -151,6 +174,8 @@ export class Monitor {
       const refused = failures.find(isAboutCredentials);
       if (refused !== undefined) throw refusalOf(refused);
     });
+    await this.#readFleet(poll);
+    if (isDropped()) return;
     const before = this.#last;
     const assessment = this.#linkBlame.temper(assessPoll(poll, ETCDCTL_MINOR), atMs);
     const now = { atMs, poll, assessment };
@@ -162,7 +187,6 @@ export class Monitor {
     if (leader !== undefined) this.revisionTimes.note(leader.header.revision, atMs, Date.now());
     for (const { repairEvents = [] } of poll.members) this.timeline.addRepairs(repairEvents);
     this.timeline.observe(now, before);
-    await this.#readFleet(now);
     if (before !== undefined) {
       const recent = this.#samples.filter((sample) => sample.atMs > atMs - CHART_MS);
       this.#samples = [...recent, sampleOf(now, before)];
@@ -175,7 +199,7 @@ export class Monitor {
    * Updates `fleet` from the /fleet/status page of any host that serves it. Only `holdfast agent`
    * serves that page, so `fleet` is undefined in a cluster without agents.
    */
-  async #readFleet({ poll }: ClusterObservation): Promise<void> {
+  async #readFleet(poll: ClusterPoll): Promise<void> {
     const running = poll.members.filter(({ status, report }) => (status ?? report) !== undefined);
     const urls = running.flatMap(({ member }) => member.clientUrls.slice(0, 1));
     const pages = (urls.length > 0 ? urls : this.#client.endpoints).map(async (url) => {

@@ -51,6 +51,12 @@ export class Timeline {
     for (const { at, text } of events) this.#add({ at, kind: "fleet", text });
   }
 
+  /** Records that reads have begun to fail or to work. That is seen sooner than a poll ends. */
+  observeService(atMs: number, isServing: boolean): void {
+    const text = `The console's reads ${isServing ? "work again" : "began to fail"}`;
+    this.#add({ at: new Date(atMs).toISOString(), kind: "availability", text });
+  }
+
   /** Records a poll to which no member responded. */
   observeSilence(atMs: number, detail: string): void {
     if (this.#isSilent) return;

@@ -254,6 +254,7 @@ describe("console under failures", { skip: SKIP }, () => {
     assert.equal(await stored("zoo/new"), undefined);
     await follow("Events");
     await see("The cluster has a quorum again");
+    await see("The console's reads work again");
     await screenshot(page, "outage-events");
   });
 

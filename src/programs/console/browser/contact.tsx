@@ -30,6 +30,8 @@ export async function keepContact(): Promise<never> {
     const lost = problem === undefined ? undefined : { peer, problem, sinceMs };
     if (lost?.peer !== contact.value.lost?.peer) {
       contact.value = { ...(lost && { lost }), changedMs: Date.now() };
+    } else if (lost !== undefined && contact.value.lost !== undefined) {
+      contact.value = { ...contact.value, lost: { ...contact.value.lost, problem: lost.problem } };
     }
     await pause(PERIOD_MS);
   }

@@ -6,6 +6,7 @@ import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Attempt, Failure, RequestOf, ResponseOf, WriteName } from "../api.ts";
 import { type CallError, call, sleep } from "./client.tsx";
+import { clockText } from "./format.tsx";
 import { Problem, Prose } from "./parts.tsx";
 import { Shared } from "./shared.tsx";
 
@@ -36,6 +37,7 @@ class Write {
   state: "sending" | "unknown" | "refused" | "done" = "sending";
   error: Failure | undefined;
   result: ComponentChildren;
+  changedMs = Date.now();
   /** Whether its dialog is open. */
   isShown = true;
   readonly title: string;
@@ -96,6 +98,7 @@ class Write {
 
   #show(state: Write["state"]): void {
     this.state = state;
+    this.changedMs = Date.now();
     writes.value = [...writes.value];
   }
 }
@@ -139,7 +142,7 @@ function Outcome({ write }: { write: Write }) {
       `The change may have been made, or may still be. The console keeps checking. ${error?.message}`,
     ],
     refused: ["error", error?.kind === "conflict" ? "Conflict" : "Refused", error?.message],
-    done: ["good", "Done", undefined],
+    done: ["good", `Done at ${clockText(write.changedMs)}`, undefined],
   }[state];
   return (
     <div class={`notice outcome ${tone}`} role={state === "refused" ? "alert" : "status"}>
