@@ -33,11 +33,15 @@ export function clusterStateOf(
   );
   const statuses = poll.clusterReport.members.map(({ report }) => report?.member?.status);
   const alarms = [...new Set(poll.clusterReport.alarms.map(({ alarm }) => alarm))];
+  // The alarm of one member's disk fails only that member's health check, and stops no puts.
+  const refusesPuts =
+    alarms.includes("NOSPACE") &&
+    poll.clusterReport.members.every(({ report }) => !report?.member || report.member.failure);
   const isGood = isHealthy && findings.length === 0;
   return {
     atMs,
     tone: isDown || hasError ? "error" : isGood ? "good" : "warning",
-    summary: summaryOf(assessment, alarms),
+    summary: summaryOf(assessment, refusesPuts),
     findings,
     incidents: incidentsOf(findings),
     zones: zonesOf(assessment, fleet),
@@ -89,7 +93,7 @@ function restorableOf(members: readonly MemberPoll[]): RestorableView | undefine
   return views.filter(({ oldestMs }) => oldestMs > 0).sort((a, b) => b.newestMs - a.newestMs)[0];
 }
 
-function summaryOf(assessment: Assessment, alarms: readonly string[]): string {
+function summaryOf(assessment: Assessment, refusesPuts: boolean): string {
   const { verdict, failureTolerance, voters, answeringVoters, leader, findings, isForked } =
     assessment;
   const responding = `${answeringVoters} of ${voters} voting members respond`;
@@ -109,11 +113,12 @@ function summaryOf(assessment: Assessment, alarms: readonly string[]): string {
   const failures = plural(failureTolerance, "member failure");
   const tolerance =
     failureTolerance === 0 ? "cannot tolerate a member failure" : `can tolerate ${failures}`;
-  // An alarm fails the health check of every member, although the cluster serves.
+  if (refusesPuts) {
+    const rest = `It serves reads and deletes, and ${tolerance}.`;
+    return `The cluster refuses puts (alarm NOSPACE). ${rest}`;
+  }
   if (verdict === "unavailable") {
-    return alarms.includes("NOSPACE")
-      ? `The cluster refuses puts (alarm NOSPACE). It serves reads and deletes, and ${tolerance}.`
-      : "The cluster has a leader, but no member passes its health check.";
+    return "The cluster has a leader, but no member passes its health check.";
   }
   const link = failureTolerance === 0 && verdict === "healthy" ? "but" : "and";
   return `The cluster is ${verdict} ${link} ${tolerance}.`;

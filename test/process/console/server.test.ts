@@ -161,9 +161,10 @@ test("console: a full store → says so on the cluster page and for a put, and d
     put = await call("put", { key: `logs/${at}`, value: "x".repeat(100_000), modRevision: 0 });
   }
   assert.match(put.message, /^The store is full\. The Cluster page says/);
-  const isShown = async () => /refuses puts/.test((await call("cluster", {})).summary);
-  await poll("the alarm", isShown, WAIT_MS);
-  assert.match((await call("cluster", {})).incidents[0].cause.problem, /^alarm NOSPACE/);
+  const isShown = async () =>
+    /"logs\//.test((await call("cluster", {})).incidents[0]?.cause.problem);
+  await poll("the finding with the largest prefix", isShown, WAIT_MS);
+  assert.match((await call("cluster", {})).summary, /^The cluster refuses puts/);
   assert.equal((await call("delete", { key: "logs/", isPrefix: true, revision: 999 })).status, 200);
 });
 
