@@ -165,7 +165,7 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
     await settled(node, 3);
   });
 
-  await step("a start from a snapshot, which keeps revisions and leases", async () => {
+  await step("a start from a snapshot, which keeps the keys' revisions and leases", async () => {
     await node.sh(withCtl("ctl put leased yes --lease $(ctl lease grant 3600 | cut -d' ' -f2)"));
     const state = withCtl("ctl get leased -w fields | grep -E 'Revision|Lease'; ctl lease list");
     const before = await node.sh(state);
@@ -178,7 +178,9 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
     );
     await node.sh(page("Start from a snapshot").replace("=snapshots", "=backups"));
     await settled(node, 3);
-    assert.equal(await node.sh(state), before);
+    // The restore bumps only the cluster's revision, which is in the header.
+    const bump = (revision: string): string => String(Number(revision) + 1_000_000_000);
+    assert.equal(await node.sh(state), before.replace(/(?<=^"Revision" : )\d+/m, bump));
   });
 
   await step("the start page, from nothing", async () => {
