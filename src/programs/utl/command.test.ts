@@ -331,8 +331,9 @@ test("utl snapshot restore: says what an input is if it is not a snapshot, and c
     assert.equal(existsSync(out), false, stderr);
   }
   const status = await utl("snapshot", "status", at("s.gz", gzipSync(plain)));
-  assert.match(status.stderr, /compressed with gzip; decompress it with `gunzip`/);
-  const own = await utl("snapshot", "status", join(directory, "own/member/store/data-000001.mdb"));
+  assert.deepEqual(status, await utl("snapshot", "status", at("s.db", plain)));
+  assert.equal(status.code, 0, status.stderr);
+  const own = await utl("bbolt", "buckets", join(directory, "own/member/store/data-000001.mdb"));
   assert.match(own.stderr, /it is the LMDB store/);
 });
 

@@ -1,18 +1,17 @@
 /**
  * `hashkv`: computes the key-value hash that members compare to detect corruption (UT-05). It reads
- * a snapshot, etcd's `member/snap/db`, or the data directory of a stopped member.
+ * a snapshot, a copy of `member/snap/db`, or the data directory of a stopped member.
  */
 import { statSync } from "node:fs";
-import { closing } from "#base";
 import { readMeta } from "#backup";
-import { hostDisk, systemDigests, systemTimers } from "#host";
+import { systemDigests, systemTimers } from "#host";
 import { type HashOutcome, hashRows, openStore } from "#mvcc";
 import { BboltFile, verifySnapshotFile } from "#snapshot";
 import { CliError, type CliOutput, Exit, type Flags } from "#cli";
 import { yieldToLoop } from "#io";
 import { withStore } from "./offline.ts";
 import { type ResultField, printerOf } from "./print.ts";
-import { refusePipe } from "./restore-input.ts";
+import { refusePipe, withSnapshotFile } from "./restore-input.ts";
 import type { UtlCommand } from "./types.ts";
 import { decimalFlag, readDecimal } from "./values.ts";
 
@@ -48,7 +47,7 @@ type Outcome = HashOutcome | "compacted" | "future";
 
 async function ofFile(path: string, revision: number): Promise<Outcome> {
   refusePipe(path);
-  return closing(hostDisk.open(path, "read"), async (file) => {
+  return withSnapshotFile(path, async (file) => {
     const db = await BboltFile.open(file, { reusesBuffers: true });
     await verifySnapshotFile(file, systemDigests.sha256());
     const { compactRevision } = await readMeta(db);

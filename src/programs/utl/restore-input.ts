@@ -1,8 +1,9 @@
 /**
- * Checks the input of `snapshot restore`, and converts a compressed snapshot or a Holdfast store
- * file into a plain snapshot.
+ * Checks the input of the commands that read a snapshot, and converts a compressed snapshot or a
+ * Holdfast store file into a plain snapshot.
  */
 import { createReadStream, createWriteStream, statSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import type { Readable, Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
@@ -12,8 +13,10 @@ import { hasBackups, withLocation } from "#backup";
 import { CliError } from "#cli";
 import { isEtcdGuard, pathsOf } from "#datadir";
 import { hostDisk } from "#host";
+import type { ReadableFile } from "#io";
 import { isS3Url } from "#s3/location";
 import { otherFormatOf, SnapshotCorrupt } from "#snapshot";
+import { withScratch } from "./scratch.ts";
 import { writeStoreAsSnapshot } from "./store-file.ts";
 import { zstdFrames } from "./zstd-frames.ts";
 
@@ -105,6 +108,22 @@ export async function withPlainSnapshot<T>(
   } finally {
     if (await hostDisk.exists(scratch)) await hostDisk.remove(scratch);
   }
+}
+
+/**
+ * Opens a snapshot to read it. A gzip, zstd or store file is converted in the temporary directory,
+ * since a backup's own directory may be read-only.
+ */
+export async function withSnapshotFile<T>(
+  path: string,
+  read: (file: ReadableFile) => Promise<T>,
+): Promise<T> {
+  const open = (plainPath: string): Promise<T> => closing(hostDisk.open(plainPath, "read"), read);
+  if ((await converterOf(path)) === undefined) return open(path);
+  const remedy = "set TMPDIR to a directory with space for two copies of the store";
+  return withScratch({ parent: tmpdir(), name: "snapshot", remedy }, (scratch) =>
+    withPlainSnapshot(path, scratch, open),
+  );
 }
 
 /** The size of a gzip or zstd file once decompressed, or undefined for another file. */

@@ -1,11 +1,11 @@
 /** `snapshot status`: what is in a snapshot file (UT-02). */
-import { closing, humanBytes } from "#base";
+import { humanBytes } from "#base";
 import { hostDisk, systemDigests } from "#host";
 import { MINOR_VERSION_DEFAULT } from "#host/etcd-version";
 import { BboltFile, type SnapshotStatus, snapshotStatus, verifySnapshotFile } from "#snapshot";
 import { badArgs, CliError, type CliOutput } from "#cli";
 import { type ResultField, printerOf } from "./print.ts";
-import { refuseNonFile } from "./restore-input.ts";
+import { refuseNonFile, withSnapshotFile } from "./restore-input.ts";
 import type { UtlCommand } from "./types.ts";
 
 export const status: UtlCommand = {
@@ -30,7 +30,7 @@ async function printStatus(files: readonly string[], format: string, io: CliOutp
     throw new CliError(`stat ${path}: no such file or directory`);
   }
   await refuseNonFile(path);
-  await closing(hostDisk.open(path, "read"), async (file) => {
+  await withSnapshotFile(path, async (file) => {
     // Open the file before verifying its checksum, to give a clearer error if it is not a snapshot.
     await BboltFile.open(file);
     await verifySnapshotFile(file, systemDigests.sha256());

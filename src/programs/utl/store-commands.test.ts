@@ -128,6 +128,61 @@ test("utl defrag: a corrupt record leaves the store as it was, and the error say
   assert.ok(readFileSync(file).equals(bytes));
 });
 
+test("utl snapshot status and hashkv: a copy of member/snap/db → as for a snapshot, and nothing is written beside it", async (t) => {
+  const { data, snapshot } = await makeStore(t);
+  const backups = `${data}.backups`;
+  const copy = join(backups, "db");
+  mkdirSync(backups);
+  writeFileSync(copy, readFileSync(storeFileOf(pathsOf(data).store, 1)), { mode: 0o400 });
+  // Root can write to a read-only directory, but a write would show in these times.
+  const changeTimes = () => [backups, copy].map((path) => statSync(path, { bigint: true }).ctimeNs);
+  const before = changeTimes();
+  const { revision, totalKey } = JSON.parse(
+    (await utl("snapshot", "status", copy, "-w", "json")).stdout,
+  );
+  assert.deepEqual([revision, totalKey], [40, 5]);
+  assert.deepEqual(await utl("hashkv", copy), await utl("hashkv", snapshot));
+  assert.deepEqual(changeTimes(), before);
+});
+
+test("utl snapshot status: the member commits while member/snap/db is copied → an error, unless the copy is whole", async (t) => {
+  const { data } = await makeStore(t);
+  const { store: directory } = pathsOf(data);
+  const backend = await openLmdbBackend({ directory });
+  const store = await openStore(backend, { yieldToLoop });
+  const files: Buffer[] = [];
+  for (let commit = 0; commit < 8; commit += 1) {
+    store.compact(store.currentRevision);
+    while (store.compactStep(100));
+    for (let count = 0; count < 100; count += 1) {
+      const tx = store.begin();
+      tx.put(`k${count % 50}`, Buffer.alloc(500, commit), 0n);
+      tx.end();
+    }
+    backend.setApplied({ index: 100 + commit, term: 2 });
+    await backend.commit();
+    files.push(readFileSync(storeFileOf(directory, 1)));
+  }
+  await backend.close();
+  const statusOf = (...parts: Buffer[]) => {
+    writeFileSync(`${data}.copy`, Buffer.concat(parts));
+    return utl("snapshot", "status", `${data}.copy`);
+  };
+  const [first, last] = [files[3], files[7]];
+  const whole = await statusOf(first);
+  assert.equal(whole.code, 0, whole.stderr);
+  let torn = 0;
+  for (let quarter = 1; quarter < 4; quarter += 1) {
+    const at = (first.length * quarter) / 4;
+    const status = await statusOf(first.subarray(0, at), last.subarray(at));
+    if (status.code === 0) assert.deepEqual(status, whole);
+    else assert.match(status.stderr, /data\.copy is corrupt, or torn because its member wrote/);
+    torn += Number(status.code !== 0);
+  }
+  assert.ok(torn > 0);
+  assert.match((await statusOf(first.subarray(0, 40_960))).stderr, /is corrupt, or torn/);
+});
+
 test("utl rehearse: a store file of Holdfast is refused", async (t) => {
   const file = join((await makeStore(t)).data, "member/store/data-000001.mdb");
   const { code, stderr } = await utl("rehearse", "--data-dir", file);

@@ -2,7 +2,7 @@
 import { chmodSync, constants, mkdirSync, realpathSync } from "node:fs";
 import { copyFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import { openLmdbBackend, storeFileOf } from "#backend";
+import { isStoreDamage, openLmdbBackend, storeFileOf } from "#backend";
 import { closing } from "#base";
 import { CliError } from "#cli";
 import { openBboltSnapshot, pathsOf, writeChunks } from "#datadir";
@@ -35,7 +35,11 @@ export async function writeStoreAsSnapshot(path: string, snapshotPath: string): 
     await writeSnapshot(directory, snapshotPath);
   } catch (error) {
     if (error instanceof Error) error.message = error.message.replaceAll(copy, () => path);
-    throw error;
+    if (!isStoreDamage(error)) throw error;
+    throw new CliError(
+      `${error.message}; ${path} is corrupt, or torn because its member wrote while it was ` +
+        "copied. Use another copy, or `etcdctl snapshot save`",
+    );
   }
   await hostDisk.remove(directory);
 }
