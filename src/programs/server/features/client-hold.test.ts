@@ -17,6 +17,7 @@ test("holdClients: while there is a reason → API requests wait, probes pass, a
   await ask("/version");
   assert.deepEqual(served, ["/version"]);
   assert.match(findings?.(true)[0]?.problem ?? "", /too few voters/);
+  assert.equal(await Promise.race([service.released, Promise.resolve("held")]), "held");
   reason = undefined;
   const keepAlive = setInterval(() => {}, 1_000);
   await service.released.finally(() => clearInterval(keepAlive));
