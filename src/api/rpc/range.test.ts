@@ -24,7 +24,8 @@ const SMALL_SLICES = { ...DEFAULT_APPLY_SETTINGS, sliceUnits: 128 };
 
 /** An RpcFixture with `keys` keys. `whole` records the sizes of ranges read without yielding. */
 async function openFixture(keys: number) {
-  const store = await openStore(new MemoryBackend(), { yieldToLoop: () => Promise.resolve() });
+  const backend = new MemoryBackend();
+  const store = await openStore(backend, { yieldToLoop: () => Promise.resolve() });
   const prng = new Prng(7);
   for (let at = 0; at < keys * 2; at += 1) {
     const tx = store.begin();
@@ -45,7 +46,7 @@ async function openFixture(keys: number) {
     openRange: store.openRange.bind(store),
     readTxn: (request: TxnRequest) => startReadTxn(store, request, SMALL_SLICES),
   });
-  return { rpc, store, whole, prng };
+  return { rpc, backend, store, whole, prng };
 }
 
 function randomRequest(prng: Prng, newest: number): RangeRequest {
@@ -86,6 +87,37 @@ test("Range: sorted or filtered ranges are read incrementally, with the same res
     assert.deepEqual(decodeRangeResponse(answers[0] as Buffer), wanted, JSON.stringify(request));
   }
   assert.equal(Math.max(...whole), 0);
+});
+
+test("Range: the oldest or newest key of a queue that changes → as a full sort finds it, and only its record is read (KV-04, KV-08)", async (t) => {
+  const { rpc, backend, store, prng } = await openFixture(300);
+  const get = t.mock.method(backend, "get");
+  for (let run = 0; run < 100; run += 1) {
+    const tx = store.begin();
+    tx.deleteRange(`k${prng.below(300)}`, "");
+    tx.put(`k${prng.below(300)}`, Buffer.from("v"), 0n);
+    tx.end();
+    const request = {
+      ...emptyRangeRequest(),
+      ...{ key: "k", rangeEnd: "l", serializable: true, keysOnly: prng.chance(0.3) },
+      ...{ limit: 1, sortTarget: SortTarget.CREATE, sortOrder: prng.below(3) },
+      maxCreateRevision: prng.pick([0, 1, 2, prng.below(store.currentRevision)]),
+    };
+    const all = readStore(store, { ...request, limit: 0 });
+    assert.ok(!("code" in all));
+    const wanted = { ...all, kvs: all.kvs.slice(0, 1), more: all.kvs.length > 1 };
+    assert.deepEqual(readStore(store, request), wanted);
+    get.mock.resetCalls();
+    const answers: Buffer[] = [];
+    const bytes = marshal(encodeRangeRequest, request);
+    rpc.client.unary("/etcdserverpb.KV/Range", bytes, (code, message, response) => {
+      assert.equal(code, 0, message);
+      answers.push(response as Buffer);
+    });
+    await rpc.settle();
+    assert.deepEqual(decodeRangeResponse(answers[0]), wanted, JSON.stringify(request));
+    assert.equal(get.mock.callCount(), request.keysOnly ? 0 : wanted.kvs.length);
+  }
 });
 
 test("Txn: large ranges are read over several event-loop iterations, all at one revision (TX-12)", async () => {

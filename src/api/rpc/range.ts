@@ -6,6 +6,7 @@
  * range-messages.ts).
  */
 import {
+  creationOrderOf,
   dropsValues,
   hasRevisionFilter,
   isShortRange,
@@ -141,6 +142,9 @@ function* select(
   cursor: RangeCursor,
 ): Read<Selected | undefined> {
   const selection = new Selection<EncodedKeyValue>(request);
+  const order = creationOrderOf(request);
+  const first = order && cursor.narrowToFirstCreated(order);
+  if (first !== undefined) yield* prepared(cursor);
   let bytes = 0;
   const pause = () => (bytes > READ_SLICE_BYTES ? GROWTH : undefined);
   for (;;) {
@@ -165,7 +169,7 @@ function* select(
       if (budget.spend(1)) yield;
     }
   }
-  return { lastFirst, bytes, more: selection.more };
+  return { lastFirst, bytes, more: first?.more ?? selection.more };
 }
 
 /**

@@ -12,6 +12,7 @@ export {
   hasMore,
   hasRevisionFilter,
   needsSelection,
+  creationOrderOf,
   queryOf,
   Selection,
 } from "./selection.ts";

@@ -1,6 +1,6 @@
 /** Walks a range of any size a page at a time, without reading or counting its records. */
 import type { Key, Wait } from "#base";
-import type { Prefetching, RangeQuery, RecordRef } from "#mvcc";
+import type { ByCreation, FirstCreated, Prefetching, RangeQuery, RecordRef } from "#mvcc";
 
 /** The store at one revision, or a write transaction with its own writes. */
 export interface PagedView {
@@ -8,6 +8,7 @@ export interface PagedView {
   readonly prefetching: Prefetching;
   locate(query: RangeQuery, onCut?: (lastKey: Key) => void): RecordRef[];
   count(query: RangeQuery): number;
+  firstCreated(query: RangeQuery, order: ByCreation): FirstCreated | undefined;
 }
 
 const PAGE_RECORDS = 256;

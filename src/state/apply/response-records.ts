@@ -11,7 +11,14 @@ import { LoadedRecord, type RangeQuery, type RecordRef, withoutValue } from "#mv
 import { type EncodedKeyValue, type RangeRequest, type RangeResponse, sizeFramedPair } from "#wire";
 import { type PagedView, RangePages, RecordsAhead, unitsToRead } from "./range-pages.ts";
 import { pointQuery } from "./range.ts";
-import { dropsValues, hasMore, needsSelection, queryOf, Selection } from "./selection.ts";
+import {
+  creationOrderOf,
+  dropsValues,
+  hasMore,
+  needsSelection,
+  queryOf,
+  Selection,
+} from "./selection.ts";
 
 export interface ResponseSettings {
   readonly bytesMax: number;
@@ -57,7 +64,13 @@ export class ResponseRecords {
     const isPast = request.revision > 0 && request.rangeEnd !== "";
     if (this.#budget.spend(isPast ? this.#budget.left : 1)) yield;
     if (request.countOnly || response.count === 0) return response;
-    const refs = yield* this.#select(view, query, request, response);
+    const order = creationOrderOf(request);
+    const first = order && view.firstCreated(query, order);
+    if (first !== undefined && this.#budget.spend(first.visited)) yield;
+    if (first !== undefined && first.key === undefined) return response;
+    const narrowed = first?.key === undefined ? query : { ...query, key: first.key, rangeEnd: "" };
+    const refs = yield* this.#select(view, narrowed, request, response);
+    response.more ||= first?.more === true;
     this.#unread.push({ refs, take: (kv) => void response.kvs.push(kv) });
     return response;
   }

@@ -5,7 +5,7 @@
  * anywhere.
  */
 import { Heap, type Sliced, type WorkBudget } from "#base";
-import type { RangeQuery } from "#mvcc";
+import type { ByCreation, RangeQuery } from "#mvcc";
 import {
   type EncodedKeyValue,
   keyValueCreateRevision,
@@ -37,6 +37,17 @@ export function queryOf(request: RangeRequest, currentRevision: number): RangeQu
 
 function queryLimitOf(request: RangeRequest): number {
   return request.limit <= 0 || needsSelection(request) ? 0 : request.limit;
+}
+
+/** The order, if the request asks only for the oldest or newest key, as a lock's waiter does. */
+export function creationOrderOf(request: RangeRequest): ByCreation | undefined {
+  const { sortTarget, sortOrder, limit, maxCreateRevision } = request;
+  if (sortTarget !== SortTarget.CREATE || limit !== 1 || request.countOnly) return undefined;
+  if (hasRevisionFilter({ ...request, maxCreateRevision: 0 })) return undefined;
+  return {
+    isDescending: sortOrder === SortOrder.DESCEND,
+    maxCreateRevision: maxCreateRevision === 0 ? Number.POSITIVE_INFINITY : maxCreateRevision,
+  };
 }
 
 /** Whether the limit cuts off some of the `matching` records (those that pass the filters). */

@@ -3,7 +3,15 @@ import { test } from "node:test";
 import type { AuthStore } from "#auth";
 import { SlicedTask } from "#base";
 import { EtcdError } from "#errors";
-import { AlarmAction, AlarmType, CompareResult, CompareTarget, SortOrder, SortTarget } from "#wire";
+import {
+  AlarmAction,
+  AlarmType,
+  CompareResult,
+  CompareTarget,
+  SortOrder,
+  SortTarget,
+  type TxnResponse,
+} from "#wire";
 import {
   compareOf,
   deleteOp,
@@ -15,6 +23,7 @@ import {
   txnOf,
   txnRequest,
 } from "../../../test/support/fixtures/apply.ts";
+import type { MvccStore } from "../mvcc/store.ts";
 import { isReadOnlyTxn, type ReadTxnOutcome, startReadTxn } from "./read-txn.ts";
 
 const { EQUAL, GREATER, LESS, NOT_EQUAL } = CompareResult;
@@ -387,4 +396,42 @@ test("txn: a lock's queries among 2 000 waiters → only the returned records ar
     [`${keyOf(0)}=rewritten`, `${keyOf(1_000)}=1000`],
   );
   assert.ok(get.mock.callCount() < 100, `${get.mock.callCount()} reads`);
+});
+
+test("txn: 10 000 waiters join a lock and take it in turn → each visits as few keys as one of 1 000", async (t) => {
+  const one = { rangeEnd: "lock0", limit: 1, sortTarget: SortTarget.CREATE };
+  const keyOf = (turn: number): string => `lock/${(turn * 7_919) % 10_007}`;
+  const visitsPerWaiter = async (waiters: number): Promise<number> => {
+    const fixture = await openFixture();
+    const { store } = fixture;
+    let visits = 0;
+    // Every visit of a key reads its version, in a scan as in a lookup.
+    const { slots } = (store as MvccStore).index;
+    const version = slots.version.bind(slots);
+    slots.version = (slot) => {
+      visits += 1;
+      return version(slot);
+    };
+    const firstOf = (response: TxnResponse): string[] =>
+      response.responses.flatMap((one) => (one.kind === "range" ? pairs(one.range.kvs) : []));
+    const ahead = (turn: number): string[] => {
+      const older = { ...one, sortOrder: SortOrder.DESCEND, maxCreateRevision: turn + 1 };
+      return firstOf(fixture.txn({ success: [rangeOp("lock/", older)] }));
+    };
+    for (let turn = 0; turn < waiters; turn += 1) {
+      const joined = fixture.txn({ success: [putOp(keyOf(turn), "v"), rangeOp("lock/", one)] });
+      assert.deepEqual(firstOf(joined), [`${keyOf(0)}=v`]);
+    }
+    for (let turn = 1; turn < waiters; turn += 1) {
+      assert.deepEqual(ahead(turn), [`${keyOf(turn - 1)}=v`]);
+    }
+    for (let turn = 1; turn < waiters; turn += 1) {
+      fixture.txn({ success: [deleteOp(keyOf(turn - 1))] });
+      assert.deepEqual(ahead(turn), []);
+    }
+    return visits / waiters;
+  };
+  const [few, many] = [await visitsPerWaiter(1_000), await visitsPerWaiter(10_000)];
+  t.diagnostic(`visits for each waiter: ${few}, and ${many}`);
+  assert.ok(few > 0 && many < 1.5 * few, `${few}, and ${many}`);
 });

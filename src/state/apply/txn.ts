@@ -37,6 +37,7 @@ export function viewOf(store: Store): PagedView {
     prefetching: store,
     locate: (query, onCut) => store.locate(query, onCut),
     count: (query) => store.count(query),
+    firstCreated: (query, order) => store.firstCreated(query, order),
   };
 }
 

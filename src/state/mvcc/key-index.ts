@@ -214,6 +214,14 @@ export class KeyIndex {
     }
   }
 
+  /**
+   * Visits every live key of the range that has changed after `revision`, and some of their
+   * neighbors, in key order. Returns false if `visit` ended the walk.
+   */
+  walkChanged(lo: Key, hi: Key | undefined, revision: number, visit: Visit): boolean {
+    return this.#tree.walkChanged(lo, hi, revision, visit);
+  }
+
   /** Like `walk`, from the last key of the range to its first. */
   walkBack(lo: Key, hi: Key | undefined, revision: number, visit: Visit, skip?: Visit): void {
     const tree = this.#tree;

@@ -195,6 +195,39 @@ export class KeyTree {
     return { count, next: job.next };
   }
 
+  /**
+   * Calls `visit` in key order for the live keys of [lo, hi) in each leaf that has changed after
+   * `revision`. Stops and returns false if `visit` returns false.
+   */
+  walkChanged(
+    lo: Key,
+    hi: Key | undefined,
+    revision: number,
+    visit: (slot: number) => boolean,
+  ): boolean {
+    const walk = (node: Node, from: Key | undefined, to: Key | undefined): boolean => {
+      if (node.newest <= revision || node.live === 0) return true;
+      if (node.isLeaf) {
+        const end = to === undefined ? node.count : this.#lowerBound(node, to);
+        for (let at = from === undefined ? 0 : this.#lowerBound(node, from); at < end; at += 1) {
+          const slot = node.slotAt(at);
+          if (this.#slots.version(slot) !== 0 && !visit(slot)) return false;
+        }
+        return true;
+      }
+      const first = from === undefined ? 0 : searchBranch(node, from);
+      const last = to === undefined ? node.children.length - 1 : searchBranch(node, to);
+      for (let at = first; at <= last; at += 1) {
+        const child = node.children[at] as Node;
+        if (!walk(child, at === first ? from : undefined, at === last ? to : undefined)) {
+          return false;
+        }
+      }
+      return true;
+    };
+    return walk(this.#root, lo, hi);
+  }
+
   /** The leftmost leaf. Following `next` from it visits all entries. */
   firstLeaf(): Leaf {
     let node = this.#root;

@@ -7,7 +7,7 @@ import { SKIPPED_KEYS_MAX } from "./limits.ts";
 import { isEmptySpan, spanOf } from "./range.ts";
 import type { RangeCounts } from "./range-counts.ts";
 import { rowKeyOf } from "./records.ts";
-import type { RangeCursor, RangeQuery } from "./types.ts";
+import type { ByCreation, FirstCreated, RangeCursor, RangeQuery } from "./types.ts";
 
 const PREFETCHED_RECORDS = 512;
 
@@ -17,6 +17,7 @@ interface CursorHost {
   readonly index: KeyIndex;
   readonly compaction: Compaction;
   yieldToLoop(): Promise<void>;
+  firstCreated(query: RangeQuery, order: ByCreation): FirstCreated | undefined;
   record(query: RangeQuery, slot: number, isBorrowed?: boolean): EncodedKeyValue;
   recordBytes(query: RangeQuery, slot: number): number;
 }
@@ -56,6 +57,15 @@ export class StoreCursor implements RangeCursor {
     };
     this.#mark = this.#position;
     host.compaction.readers.add(this);
+  }
+
+  narrowToFirstCreated(order: ByCreation): FirstCreated | undefined {
+    const first = this.#host.firstCreated({ ...this.#query, revision: this.revision }, order);
+    if (first === undefined) return undefined;
+    const lo = first.key ?? "";
+    this.#position = { lo, hi: `${lo}\0`, remaining: first.key === undefined ? 0 : 1 };
+    this.#prefetched = 0;
+    return first;
   }
 
   mark(): void {

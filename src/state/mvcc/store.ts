@@ -11,6 +11,7 @@ import { assert, type Key, type Wait } from "#base";
 import { type EncodedKeyValue, valueBytesOf } from "#wire";
 import { type CheckpointFile, recordsUntilCheckpoint } from "./checkpoint.ts";
 import type { Compaction } from "./compaction.ts";
+import { CreationOrder } from "./creation-order.ts";
 import { hashRecords } from "./hash-kv.ts";
 import { type KeyIndex, LATEST } from "./key-index.ts";
 import {
@@ -35,9 +36,11 @@ import { RangeCounts } from "./range-counts.ts";
 import { StoreCursor } from "./range-cursor.ts";
 import { prefetchChanges, readChanges, readRevisions } from "./stored-changes.ts";
 import type {
+  ByCreation,
   ChangeCursor,
   CheckpointingStore,
   CompactOutcome,
+  FirstCreated,
   KeptTombstones,
   StoreStats,
   HashOutcome,
@@ -74,6 +77,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   readonly recordSizes: RecordSizes;
   readonly compaction: Compaction;
   readonly counts: RangeCounts;
+  readonly #creationOrder: CreationOrder;
   readonly #checkpoint: CheckpointFile | undefined;
   readonly yieldToLoop: () => Promise<void>;
   #isCheckpointing = false;
@@ -103,6 +107,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     this.yieldToLoop = parts.yieldToLoop;
     this.counts = new RangeCounts(parts.index, parts.yieldToLoop);
     this.compaction.onDrop = (key) => this.recordSizes.subtract(this.backend, key);
+    this.#creationOrder = new CreationOrder(parts.index);
     this.compaction.onTombstoneDropped = (main) => {
       if (parts.checkpoint?.noteTombstoneDropped(main) !== true) return;
       this.#tailRecords = this.index.keys + this.index.oldRevisions;
@@ -229,6 +234,10 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     const span = spanOf(query.key, query.rangeEnd);
     if (span.isPoint) return this.index.locate(query.key, revision) ? 1 : 0;
     return isEmptySpan(span) ? 0 : this.counts.count(span.lo, span.hi, revision);
+  }
+
+  firstCreated(query: RangeQuery, order: ByCreation): FirstCreated | undefined {
+    return this.#creationOrder.first(query, order, this.currentRevision);
   }
 
   pin(revision: number): RevisionPin {

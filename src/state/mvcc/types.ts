@@ -29,6 +29,21 @@ export interface RangeQuery {
   readonly isDescending?: boolean;
 }
 
+/** An order by create revision, of the keys that were created up to `maxCreateRevision`. */
+export interface ByCreation {
+  readonly isDescending: boolean;
+  readonly maxCreateRevision: number;
+}
+
+export interface FirstCreated {
+  /** The first key in the order; undefined if there is none. */
+  readonly key: Key | undefined;
+  /** Whether the order has further keys. */
+  readonly more: boolean;
+  /** The number of keys that the search visited. */
+  readonly visited: number;
+}
+
 export type RangeOutcome =
   | {
       readonly kind: "ok";
@@ -120,10 +135,11 @@ export interface WriteTransaction {
   /** The revision that the transaction's own reads see. It advances with the first change. */
   readonly revision: number;
   readonly prefetching: Prefetching;
-  /** `range`, `locate` and `count` work as in `Store`, but see this transaction's writes. */
+  /** The four reads work as in `Store`, but see this transaction's writes. */
   range(query: RangeQuery): RangeOutcome;
   locate(query: RangeQuery, onCut?: (lastKey: Key) => void): RecordRef[];
   count(query: RangeQuery): number;
+  firstCreated(query: RangeQuery, order: ByCreation): FirstCreated | undefined;
   put(key: Key, value: Buffer, lease: bigint): void;
   /** Deletes the first `keysMax` keys of the range, or all, and returns them in order. */
   deleteRange(key: Key, rangeEnd: Key, keysMax?: number): Key[];
@@ -173,6 +189,8 @@ export interface RangeCursor {
   sizes(maxRecords: number, maxBytes?: number): number[] | "compacted";
   /** Keys in the whole range at the pinned revision, whatever the limit. */
   count(): number | "compacted";
+  /** Like `Store.firstCreated`. If there is a result, the cursor then reads only that key. */
+  narrowToFirstCreated(order: ByCreation): FirstCreated | undefined;
   /** Remembers the position for `restart`. */
   mark(): void;
   /** Moves back to the position saved by `mark`, or to the first record if none was saved. */
@@ -234,6 +252,11 @@ export interface Store extends Prefetching {
   locate(query: RangeQuery, onCut?: (lastKey: Key) => void): RecordRef[];
   /** Counts the keys in a range. As for `locate`, the revision must be readable. */
   count(query: RangeQuery): number;
+  /**
+   * Finds the range's first key in `order` without a scan. Undefined if the caller must scan. The
+   * query's revision must not be 0.
+   */
+  firstCreated(query: RangeQuery, order: ByCreation): FirstCreated | undefined;
   pin(revision: number): RevisionPin;
   /** The keys attached to a lease; undefined when they are more than `keysMax`. */
   leasedKeys(lease: bigint, keysMax?: number): Key[] | undefined;

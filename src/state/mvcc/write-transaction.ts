@@ -9,8 +9,10 @@ import { deletedRecord, tombstoneRecord } from "./records.ts";
 import { revisionKey } from "./revision.ts";
 import { type KeyIndex, LATEST } from "./key-index.ts";
 import type {
+  ByCreation,
   Change,
   ChangeCursor,
+  FirstCreated,
   Prefetching,
   RangeOutcome,
   RangeQuery,
@@ -33,6 +35,7 @@ export interface TransactionHost extends Prefetching {
   rangeAt(query: RangeQuery, currentRevision: number): RangeOutcome;
   locateAt(query: RangeQuery, currentRevision: number, onCut?: (lastKey: Key) => void): RecordRef[];
   countAt(query: RangeQuery, currentRevision: number): number;
+  firstCreated(query: RangeQuery, order: ByCreation): FirstCreated | undefined;
   openChanges(revision: number): ChangeCursor;
   /** Bytes of all keys and values put. */
   putBytes: number;
@@ -77,6 +80,10 @@ export class StoreTransaction implements WriteTransaction {
 
   count(query: RangeQuery): number {
     return this.#host.countAt(query, this.revision);
+  }
+
+  firstCreated(query: RangeQuery, order: ByCreation): FirstCreated | undefined {
+    return this.#host.firstCreated(query, order);
   }
 
   put(key: Key, value: Buffer, lease: bigint): void {
