@@ -35,8 +35,8 @@ export class DiskTooFull extends Error {
 
   constructor(path: string, neededBytes: number, freeBytes: number) {
     super(
-      `no space left on device (${path}): about ${humanBytes(neededBytes)} are needed, and ` +
-        `${humanBytes(freeBytes)} are free`,
+      `ENOSPC: no space left on device (${path}): about ${humanBytes(neededBytes)} are needed, ` +
+        `and ${humanBytes(freeBytes)} are free`,
     );
     this.path = path;
     this.neededBytes = neededBytes;
