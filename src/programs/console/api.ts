@@ -55,6 +55,8 @@ export interface MemberView {
   readonly roundTrips: readonly string[];
   readonly dbBytes: number | undefined;
   readonly quotaBytes: number | undefined;
+  /** What counts toward the quota. The file can be larger, even than the quota. */
+  readonly quotaUsedBytes: number | undefined;
   readonly alarms: readonly string[];
   readonly certificateExpiresMs: number | undefined;
 }

@@ -93,6 +93,12 @@ test("cluster view: a full store → says that puts are refused, and not that it
   assert.match(summary, /^The cluster refuses puts .* tolerate 2 member failures/);
 });
 
+test("cluster view: the quota's use → what the quota counts, and not the file", () => {
+  const page = "etcd_mvcc_db_total_size_in_bytes 900\nholdfast_backend_quota_used_bytes 300";
+  const { members } = clusterStateOf(observation(0, page), undefined);
+  assert.equal(members[0]?.quotaUsedBytes, 300);
+});
+
 test("cluster view: the network is blamed only once the evidence has lasted", () => {
   const { assessment: whole } = observation(0, "");
   const findings = [{ state: "partition", action: "check the firewall" }];

@@ -65,6 +65,10 @@ export function clusterStateOf(
           .filter(({ from }) => from === name)
           .map(({ to, seconds }) => `${to} ${secondsText(seconds)}`),
         quotaBytes: status?.quotaBytes || metrics?.value("etcd_server_quota_backend_bytes"),
+        quotaUsedBytes:
+          status?.quotaUsedBytes ??
+          metrics?.value("holdfast_backend_quota_used_bytes") ??
+          status?.inUseBytes,
         certificateExpiresMs: known.length === 0 ? undefined : Math.min(...known) * 1000,
       };
     }),

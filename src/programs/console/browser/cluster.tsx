@@ -186,13 +186,15 @@ function Release({ member: { release, version } }: { member: MemberView }) {
   );
 }
 
-function Size({ member: { name, dbBytes, quotaBytes } }: { member: MemberView }) {
+function Size({ member }: { member: MemberView }) {
+  const { name, dbBytes, quotaBytes, quotaUsedBytes } = member;
   if (dbBytes === undefined) return <>–</>;
-  if (!quotaBytes) return <>{humanBytes(dbBytes)}</>;
+  if (!quotaBytes || quotaUsedBytes === undefined) return <>{humanBytes(dbBytes)}</>;
   return (
     <>
-      <progress value={dbBytes} max={quotaBytes} aria-label={`Quota used by ${name}`} />
-      {humanBytes(dbBytes)} <span class="muted">of {humanBytes(quotaBytes)}</span>
+      <progress value={quotaUsedBytes} max={quotaBytes} aria-label={`Quota used by ${name}`} />
+      {humanBytes(quotaUsedBytes)} <span class="muted">of {humanBytes(quotaBytes)}</span>
+      <small class="block muted">{humanBytes(dbBytes)} on disk</small>
     </>
   );
 }
