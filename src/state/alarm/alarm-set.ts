@@ -31,6 +31,8 @@ import type { AlarmSet } from "./types.ts";
 
 /** Maximum number of alarms. Activating more fails with `too many requests`. */
 export const ALARMS_MAX = 1_000;
+/** The row in table `local` that lists the members for which an operator has raised NOSPACE. */
+export const MANUAL_NOSPACE_KEY = Buffer.from("manual-nospace");
 const EMPTY = Buffer.alloc(0);
 
 function compare(a: AlarmMember, b: AlarmMember): number {

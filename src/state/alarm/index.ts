@@ -1,6 +1,7 @@
 export {
   isHiddenAlarmRow,
   isSuccessor,
+  MANUAL_NOSPACE_KEY,
   openAlarms,
   replacedIds,
   successorId,

@@ -5,6 +5,7 @@ import { readdir, readFile, truncate, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { MANUAL_NOSPACE_KEY } from "#alarm";
 import { type Backend, openLmdbBackend } from "#backend";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { openStore } from "#mvcc";
@@ -79,6 +80,17 @@ test("takeStore: builds a store with the sender's rows, except those of its memb
   assert.deepEqual(importedPoint(backend), POINT);
   assert.equal(backend.get("local", Buffer.from("own")), undefined);
   assert.deepEqual(backend.applied, POINT);
+  await backend.close();
+});
+
+test("takeStore: keeps the sender's record of the NOSPACE alarms that an operator raised", async (t) => {
+  const stage = await stageOf(t, false);
+  stage.source.put("local", MANUAL_NOSPACE_KEY, Buffer.from("7"));
+  await commitImport(stage.source, POINT);
+  await writeFile(stage.snapshotPath, await snapshotOf(stage));
+  await takeStore(optionsOf(stage));
+  const backend = await openLmdb(stage.incoming);
+  assert.equal(backend.get("local", MANUAL_NOSPACE_KEY)?.toString(), "7");
   await backend.close();
 });
 

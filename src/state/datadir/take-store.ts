@@ -7,6 +7,7 @@
  * when read, as in any store. The row that marks an import as finished counts only if it matches
  * the applied index, so a stale one from the sender has no effect.
  */
+import { MANUAL_NOSPACE_KEY } from "#alarm";
 import { type AppliedPoint, type Backend, scanAll, scanInSlices } from "#backend";
 import { isDictionaryKey, META_DIGEST, STORE_FILE_NAME, TABLES } from "#backend";
 import { closing, codeOf, errorText, parentOf } from "#base";
@@ -153,13 +154,14 @@ function checkDigest(backend: Backend, { digest, snapshotPath }: TakeStoreOption
 
 /**
  * Deletes the sender's private rows from table `local`. Keeps the compression dictionaries, which
- * are needed to read values, and the rows that describe the records' size and the received key
- * index checkpoint.
+ * are needed to read values, and the rows that describe the records' size, an operator's alarms and
+ * the received key index checkpoint.
  */
 function dropLocal(backend: Backend, layout: NativeSnapshotLayout): void {
   const rows = [...scanAll(backend, "local")];
   for (const { key, value } of rows) {
     if (isDictionaryKey(key) || key.equals(RECORD_SIZES_KEY)) continue;
+    if (key.equals(MANUAL_NOSPACE_KEY)) continue;
     const isIndex = key.equals(CHECKPOINT_KEY) && layout.indexBytes > 0;
     if (isIndex && checkpointNumber(value) === layout.indexNumber) continue;
     backend.delete("local", key);

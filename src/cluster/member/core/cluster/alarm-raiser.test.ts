@@ -8,10 +8,10 @@ import { MemoryBackend } from "../../../../../test/support/fakes/memory-backend.
 import { AlarmRaiser } from "./alarm-raiser.ts";
 import type { Waiter } from "../common/types.ts";
 
-function setUp(backend = new MemoryBackend()) {
+function setUp(backend = new MemoryBackend(), rows: AlarmMember[] = []) {
   const proposed: { operation: RaftOperation; waiter: Waiter<ApplyResponse> }[] = [];
   const lines: string[] = [];
-  const alarms = { isCapped: false, rows: [] as AlarmMember[] };
+  const alarms = { isCapped: false, rows };
   const note = (message: string) => void lines.push(message);
   const logger = fakeLogger({ warn: note, error: note });
   const alarmSet = {
@@ -90,13 +90,24 @@ test("AlarmRaiser: NOSPACE from an operator → remembered over a restart, until
   const alarm = { action: AlarmAction.ACTIVATE, memberId: 1n, alarm: AlarmType.NOSPACE };
   const isManualAfter = (change: object, memberPrefix = 1): boolean => {
     raiser.applied({ ...alarm, ...change }, { memberPrefix });
-    return setUp(backend).raiser.isManual(1n);
+    return setUp(backend, [alarm]).raiser.isManual(1n);
   };
   assert.equal(isManualAfter({}), false);
   assert.equal(isManualAfter({ isManual: true }), true);
   assert.equal(isManualAfter({}), true, "the member's own proposal was committed late");
   assert.equal(isManualAfter({ action: AlarmAction.DEACTIVATE }), false);
   assert.equal(isManualAfter({}, 2), true, "raised through an etcd member");
+});
+
+test("AlarmRaiser: an operator's NOSPACE → learned from a snapshot, and forgotten once it has ended", () => {
+  const backend = new MemoryBackend();
+  const alarm = { action: AlarmAction.ACTIVATE, memberId: 1n, alarm: AlarmType.NOSPACE };
+  const receiver = setUp(backend, [alarm]).raiser;
+  setUp(backend).raiser.applied({ ...alarm, isManual: true }, { memberPrefix: 2 });
+  receiver.storeReplaced();
+  assert.equal(receiver.isManual(1n), true);
+  assert.equal(setUp(backend).raiser.isManual(1n), false, "0.8.0 applied the disarm");
+  assert.equal(setUp(backend, [alarm]).raiser.isManual(1n), false, "the member's own alarm");
 });
 
 test("AlarmRaiser: NOSPACE is not cleared while a proposal to raise it is in flight (QU-02)", () => {

@@ -1,5 +1,5 @@
 /** Raises and clears alarms through the log, with one proposal in flight for each alarm. */
-import { type AlarmSet, isSuccessor } from "#alarm";
+import { type AlarmSet, isSuccessor, MANUAL_NOSPACE_KEY } from "#alarm";
 import type { Backend } from "#backend";
 import type { LogFields, Logger } from "#io";
 import {
@@ -10,9 +10,6 @@ import {
   type RaftRequestHeader,
 } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
-
-/** The row in table `local` that lists the members for which an operator has raised NOSPACE. */
-const MANUAL_KEY = Buffer.from("manual-nospace");
 
 export interface AlarmRaiserOptions {
   readonly id: bigint;
@@ -32,7 +29,7 @@ export class AlarmRaiser {
   readonly #options: AlarmRaiserOptions;
   /** Alarms with a proposal in flight, keyed by type and member. */
   readonly #raising = new Set<string>();
-  #manual: Set<bigint>;
+  #manual = new Set<bigint>();
   /**
    * If this member last raised NOSPACE for the quota or the key index, the cost of the write that
    * did not fit. Undefined if it was for the disk. After a restart, the cause is unknown.
@@ -41,8 +38,7 @@ export class AlarmRaiser {
 
   constructor(options: AlarmRaiserOptions) {
     this.#options = options;
-    const saved = options.state.current.backend.get("local", MANUAL_KEY)?.toString();
-    this.#manual = new Set(saved?.split(" ").map(BigInt));
+    this.#loadManual();
   }
 
   /** Raises NOSPACE because a write does not fit the quota, unless a compaction is running. */
@@ -103,18 +99,26 @@ export class AlarmRaiser {
     this.#saveManual();
   }
 
-  /** A snapshot does not say who raised its alarms, so what this member knows is carried over. */
+  /** Only a native snapshot says who raised its alarms, so what this member knows is kept too. */
   storeReplaced(): void {
-    const alarms = this.#options.state.current.alarmSet.list();
-    const raised = alarms.filter(({ alarm }) => alarm === AlarmType.NOSPACE);
-    this.#manual = this.#manual.intersection(new Set(raised.map(({ memberId }) => memberId)));
-    if (this.#manual.size > 0) this.#saveManual();
+    this.#loadManual();
+  }
+
+  /** Drops the marks of alarms that have ended, which a snapshot or a downgrade can leave. */
+  #loadManual(): void {
+    const { alarmSet, backend } = this.#options.state.current;
+    const saved = backend.get("local", MANUAL_NOSPACE_KEY)?.toString();
+    const raised = alarmSet.list().filter(({ alarm }) => alarm === AlarmType.NOSPACE);
+    this.#manual = this.#manual
+      .union(new Set(saved?.split(" ").map(BigInt)))
+      .intersection(new Set(raised.map(({ memberId }) => memberId)));
+    if ([...this.#manual].join(" ") !== (saved ?? "")) this.#saveManual();
   }
 
   #saveManual(): void {
     const { backend } = this.#options.state.current;
-    if (this.#manual.size === 0) backend.delete("local", MANUAL_KEY);
-    else backend.put("local", MANUAL_KEY, Buffer.from([...this.#manual].join(" ")));
+    if (this.#manual.size === 0) backend.delete("local", MANUAL_NOSPACE_KEY);
+    else backend.put("local", MANUAL_NOSPACE_KEY, Buffer.from([...this.#manual].join(" ")));
   }
 
   /** Whether an operator raised NOSPACE for this ID. Only an operator may then clear it. */
