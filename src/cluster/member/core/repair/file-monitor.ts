@@ -79,7 +79,7 @@ export class FileMonitor {
         storeBytes: state.current.backend.sizeBytes().total,
         putBytes: state.current.store.stats.putBytes,
       }),
-      isDispensable: () => this.#isDispensable(),
+      isDispensable: () => this.isDispensable,
       tryTransferLeadership: () => cluster.tryTransferLeadership(),
       isAlone: () => stateRepair.isAlone,
       electionTimeoutMs: settings.electionTimeoutMs,
@@ -105,7 +105,7 @@ export class FileMonitor {
    * voters is connected and has no NOSPACE alarm. An etcd member with a full disk raises no alarm,
    * but it exits, and so is not counted as connected.
    */
-  #isDispensable(): boolean {
+  get isDispensable(): boolean {
     const { id: self, cluster, state, network } = this.#options;
     if (!cluster.voters.includes(self)) return true;
     const alarms = state.current.alarmSet.list().filter(({ alarm }) => alarm === AlarmType.NOSPACE);

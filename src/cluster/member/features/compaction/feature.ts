@@ -3,12 +3,12 @@
  * deletes the old revisions.
  */
 import { errors } from "#errors";
-import { diskReserveOf } from "#integrity";
+import { NONE } from "#raft";
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import { AutoCompactor } from "./auto-compactor.ts";
 import { RevisionAges } from "./revision-ages.ts";
-import { SpaceCompactor, type SpaceFacts } from "./space-compactor.ts";
+import { diskLimitOf, SpaceCompactor, type SpaceFacts } from "./space-compactor.ts";
 
 /**
  * Beside etcd, history gets only this share of the quota. etcd's quota counts its file, in which
@@ -72,9 +72,9 @@ function spaceFacts(core: Core, expiredRevision: number): SpaceFacts {
   const { store, backend, quota, alarmSet, compactionWorker, stateBytes } = core.state.current;
   const { total, inUse, fixed = 0 } = backend.sizeBytes();
   const quotaBytes = (quota.limitBytes || Infinity) * (negotiation.hasEtcd ? BESIDE_ETCD_SHARE : 1);
-  const disk = core.repair.files.storeDiskSpace;
-  const spareBytes =
-    disk === undefined ? Infinity : disk.freeBytes - diskReserveOf(disk.totalBytes);
+  const { storeDiskSpace } = core.repair.files;
+  // A member that is cut off, or has just started, cannot tell whether the others need it.
+  const isDispensable = raft.leader === NONE || core.repair.files.isDispensable;
   // History is limited by the pages that it takes, so that the file stays near the quota. The
   // compactor adds up records, so sizes are scaled to theirs.
   const pageBytes = inUse - fixed + backend.overlayBytes;
@@ -86,7 +86,7 @@ function spaceFacts(core: Core, expiredRevision: number): SpaceFacts {
     role: cluster.voters.includes(id) ? voterRole : "learner",
     used: { store: scale * pageBytes, index: stateBytes },
     limits: {
-      store: scale * Math.min(quotaBytes, total + Math.max(0, spareBytes)),
+      store: scale * Math.min(quotaBytes, diskLimitOf(total, storeDiskSpace, isDispensable)),
       index: settings.memory?.state ?? Infinity,
     },
     expiredRevision: Math.min(expiredRevision, store.currentRevision),

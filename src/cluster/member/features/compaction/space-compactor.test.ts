@@ -4,7 +4,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { fakeLogger, ManualTime } from "#fakes";
 import { MemoryBackend } from "../../../../../test/support/fakes/memory-backend.ts";
 import { openStore } from "#mvcc";
-import { SpaceCompactor, type SpaceFacts } from "./space-compactor.ts";
+import { diskLimitOf, SpaceCompactor, type SpaceFacts } from "./space-compactor.ts";
 
 /** The revision to which a store of 72 000 bytes is compacted. Its limit is 100 000 bytes. */
 async function chosen(keyAt: (at: number) => string, facts: Partial<SpaceFacts> = {}) {
@@ -61,4 +61,13 @@ test("SpaceCompactor: nothing to gain, or not this member's turn → keeps all h
   const used = { store: 76_000, index: 0 };
   assert.equal(await chosen(oneKey, { role: "follower", used }), 18);
   assert.equal(await chosen(oneKey, { role: "learner", used }), undefined);
+});
+
+test("diskLimitOf: other files fill one member's disk → the cluster keeps its history", () => {
+  const GIB = 2 ** 30;
+  const disk = { totalBytes: 100 * GIB, freeBytes: 2 * GIB };
+  assert.equal(diskLimitOf(4 * GIB, disk, true), Infinity);
+  assert.equal(diskLimitOf(4 * GIB, disk, false), 5 * GIB, "the cluster needs this member");
+  assert.equal(diskLimitOf(90 * GIB, disk, true), 91 * GIB, "the store fills the disk");
+  assert.equal(diskLimitOf(GIB, { totalBytes: Infinity, freeBytes: Infinity }, true), Infinity);
 });

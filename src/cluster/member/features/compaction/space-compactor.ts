@@ -7,7 +7,8 @@
  * leader proposes.
  */
 import { errorText } from "#base";
-import { type Clock, type Logger, type Timers, yieldToLoop } from "#io";
+import { diskReserveOf } from "#integrity";
+import { type Clock, type DiskSpaceFound, type Logger, type Timers, yieldToLoop } from "#io";
 import { type Amounts, HistoryScan, type ScannedStore } from "./history-scan.ts";
 
 /**
@@ -16,6 +17,8 @@ import { type Amounts, HistoryScan, type ScannedStore } from "./history-scan.ts"
  * least `gain`, since each compaction reads the whole key index.
  */
 const SHARE = { leader: 0.7, follower: 0.75, goal: 0.6, gain: 0.02 };
+/** With this share of a disk's used space, the store is what fills it. The WAL takes some more. */
+const OWN_DISK_SHARE = 1 / 3;
 const RETRY_MS = 1_000;
 const KINDS = ["store", "index"] as const;
 
@@ -108,6 +111,22 @@ export class SpaceCompactor {
     }
     return !isWorthwhile(scan, facts) || (await compact(scan.revision));
   }
+}
+
+/**
+ * The size that its disk allows a store of `fileBytes`. A compaction deletes history on all
+ * members, so a disk that other files fill sets no limit while the cluster can do without this
+ * member. If all disks fill up alike, the first one's NOSPACE makes the others indispensable.
+ */
+export function diskLimitOf(
+  fileBytes: number,
+  disk: DiskSpaceFound | undefined,
+  isDispensable: boolean,
+): number {
+  if (disk === undefined) return Infinity;
+  const { freeBytes, totalBytes } = disk;
+  if (isDispensable && fileBytes < OWN_DISK_SHARE * (totalBytes - freeBytes)) return Infinity;
+  return fileBytes + Math.max(0, freeBytes - diskReserveOf(totalBytes));
 }
 
 function nearLimits({ role, used, limits }: SpaceFacts): (keyof Amounts)[] {
