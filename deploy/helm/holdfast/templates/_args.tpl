@@ -57,15 +57,15 @@
 {{- end -}}
 
 {{/*
-"true" for a new cluster, and for one that compacts for space already: an upgrade must delete no
-history that was kept before. Compaction flags in extraArgs replace the chart's.
+"true" for a new or restored cluster, and for one that compacts for space already: an upgrade must
+delete no history that was kept before. Compaction flags in extraArgs replace the chart's.
 */}}
 {{- define "holdfast.compactsForSpace" -}}
 {{- if not (contains "-auto-compaction-" (join " " .Values.extraArgs)) -}}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "holdfast.name" .) -}}
 {{- if $running -}}
 {{- if has "--auto-compaction-mode=space" (first $running.spec.template.spec.containers).args }}true{{ end -}}
-{{- else if .Release.IsInstall -}}
+{{- else if or .Release.IsInstall .Values.backup.restore -}}
 true
 {{- end -}}
 {{- end -}}
