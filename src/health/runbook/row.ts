@@ -55,8 +55,9 @@ export function freeSpace(
     return { action: `no history is left to discard: ${first}${rest}`, commands: after };
   }
   const compaction = `holdfast ctl compaction --physical ${revision}`;
+  // Name the mode too: in the chart's extraArgs, a retention alone selects periodic mode.
   const change = compactsForSpace
-    ? "lower --auto-compaction-retention"
+    ? "set --auto-compaction-mode=space with a lower --auto-compaction-retention"
     : "set --auto-compaction-mode=space";
   const lasting =
     compactsForSpace === undefined

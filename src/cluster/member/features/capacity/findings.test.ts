@@ -42,6 +42,12 @@ test("capacity: NOSPACE → every limit that is reached, and not the warnings be
   assert.deepEqual(codesWith({ ...full, store }), ["quota-exceeded", "disk-full"]);
 });
 
+test("capacity: the quota fills in space mode → the advice for a lower retention keeps that mode", () => {
+  const history = { revision: 5, compactsForSpace: true };
+  const [found] = findingsWith({ hasNoSpace: true, history, store: { ...STORE, inUse: 5_000 } });
+  assert.match(found?.action ?? "", /mode=space with a lower --auto-compaction-retention/);
+});
+
 test("capacity: NOSPACE for this member's disk alone → a nearly used quota is not given as a cause", () => {
   const full = { hasNoSpace: true, isDiskOnlyCause: true, isDiskLow: true };
   assert.deepEqual(codesWith({ ...full, store: { ...STORE, inUse: 4_900 } }), ["disk-full"]);
