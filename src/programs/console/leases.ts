@@ -115,11 +115,13 @@ async function readQueue(client: Client, name: Key, contenders: Key[]): Promise<
     });
   if (page?.kvs[0] === undefined) return [];
   const first = latin1(page.kvs[0].key);
-  const isBlocked = !contenders.includes(first);
   // The value is read apart, because sorting with values would load those of all waiters.
-  const sample = bytes(isBlocked ? (contenders[0] as Key) : first);
-  const { kvs } = await client.kv.get(sample, { revision: page.header.revision });
-  return kvs.map(({ key, value }) => ({
+  const read = async (key: Key) =>
+    (await client.kv.get(bytes(key), { revision: page.header.revision })).kvs;
+  // The first key may be newer than `contenders`, so its own lease decides.
+  const held = (await read(first)).filter(({ lease }) => first === `${name}/${lease.toString(16)}`);
+  const isBlocked = held.length === 0;
+  return (isBlocked ? await read(contenders[0] as Key) : held).map(({ key, value }) => ({
     name,
     kind: value.length === 0 ? "lock" : "election",
     first,
