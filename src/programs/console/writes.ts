@@ -11,8 +11,8 @@ interface Change {
   readonly operation: Op;
   /** What it means that the condition is false. */
   readonly conflict: string;
-  /** Whether an earlier attempt has taken effect. */
-  isApplied(): Promise<boolean>;
+  /** Whether an earlier attempt has taken effect. Undefined if the history does not show it. */
+  isApplied(): Promise<boolean | undefined>;
 }
 
 export async function putKey(client: Client, fields: RequestFields): Promise<void> {
@@ -73,9 +73,12 @@ function swap(client: Client, fields: RequestFields, value: Buffer): Promise<voi
         ? "The key exists already."
         : "Another client has changed the key since you opened it.",
     isApplied: async () => {
-      const { versions } = await historyOf(client, (await client.kv.get(key)).kvs[0]);
+      const { versions, end } = await historyOf(client, (await client.kv.get(key)).kvs[0]);
       const next = versions.findLast(({ modRevision }) => modRevision > seen);
-      return next?.value.equals(value) === true;
+      if (next?.value.equals(value)) return true;
+      const reachesSeen =
+        seen === 0 ? end === "created" : versions.some(({ modRevision }) => modRevision === seen);
+      return reachesSeen ? false : undefined;
     },
   });
 }
@@ -93,12 +96,14 @@ async function commit(client: Client, fields: RequestFields, change: Change): Pr
     return failedWrite(error);
   }
   if (holds && attempt !== "check") return;
-  if (attempt !== "first" && (await change.isApplied())) return;
+  const isApplied = attempt !== "first" && (await change.isApplied());
+  if (isApplied) return;
   if (holds) throw notApplied();
-  throw new RequestRefused(
-    "conflict",
-    `${change.conflict} Check its current state before you go on.`,
-  );
+  const next =
+    isApplied === undefined
+      ? "Your change may have been made before that. See the Changes page."
+      : "Check its current state before you go on.";
+  throw new RequestRefused("conflict", `${change.conflict} ${next}`);
 }
 
 function keyOf(fields: RequestFields): Buffer {
