@@ -188,6 +188,15 @@ describe("console under failures", { skip: SKIP }, () => {
     await see("Saved zoo/needle", ".outcome");
     assert.equal(await stored("zoo/needle"), "mine");
     await press("New key");
+    await page.locator("dialog input").fill("zoo/proxied");
+    await press("Review changes");
+    const timedOut = { status: 504, json: { message: "The upstream server timed out" } };
+    await page.route("**/api/put", (route) => route.fetch().then(() => route.fulfill(timedOut)), {
+      times: 1,
+    });
+    await press("Save");
+    await see("Saved zoo/proxied", ".outcome");
+    await press("New key");
     await page.locator("dialog input").fill("zoo/needle");
     await press("Review changes");
     await press("Save");

@@ -34,7 +34,12 @@ export async function call<Name extends CallName>(
     body: JSON.stringify(request),
     signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]),
   })
-    .then(async (response) => [response.ok, (await response.json()) as unknown] as const)
+    .then(async (response) => {
+      const json = (await response.json()) as object;
+      // A proxy may report its own timeout in JSON, which says nothing about a write.
+      if (!response.ok && !("kind" in json)) throw new Error("not from the console's server");
+      return [response.ok, json as unknown] as const;
+    })
     .catch(() => {
       const remedy = "Check that `holdfast console` is running, and the network to it.";
       const message = `The console's server does not respond. ${remedy}`;
