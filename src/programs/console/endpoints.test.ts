@@ -21,3 +21,12 @@ test("KnownEndpoints: adds voters that responded as themselves, never with less 
   assert.deepEqual(after(polls, new Map()), ["https://given:1", "https://a:1"]);
   assert.deepEqual(after(polls.slice(1), new Map()), ["https://given:1"]);
 });
+
+test("KnownEndpoints: a single member behind a tunnel → its URL, which may be a twin's, is not added", () => {
+  using client = connect({ endpoints: "http://tunnel:1" });
+  const known = new KnownEndpoints(client.endpoints);
+  const member = { id: 1n, isLearner: false, clientUrls: ["http://twin:1"] };
+  known.learn([{ member, status: {} }], new Map([["http://twin:1", 1n]]));
+  known.applyTo(client);
+  assert.deepEqual(client.endpoints, ["http://tunnel:1"]);
+});

@@ -17,8 +17,11 @@ export class KnownEndpoints {
    * over TLS must stay there, so a plain URL is added only beside another.
    */
   learn(polls: readonly MemberPoll[], responders: ReadonlyMap<string, bigint>): void {
+    // A single member has no other to turn to. Its URL is often localhost, which behind a tunnel
+    // can be another cluster, whose member has the same ID if both have the default settings.
+    const members = polls.length > 1 ? polls : [];
     const needsTls = this.#given.every(isTlsUrl);
-    this.#learned = polls.flatMap(({ member: { id, isLearner, clientUrls }, status }) =>
+    this.#learned = members.flatMap(({ member: { id, isLearner, clientUrls }, status }) =>
       clientUrls.filter((url) => {
         if (isLearner || (needsTls && !isTlsUrl(url))) return false;
         if (!responders.has(url)) return this.#learned.includes(url);
