@@ -60,7 +60,7 @@ const HANDLERS: Handlers = {
   contact: async ({ monitor }) => ({ problem: await monitor.checkContact() }),
   cluster: advising(({ monitor }) => monitor.cluster()),
   events: async ({ monitor }) => {
-    await monitor.refresh();
+    await monitor.refreshBriefly();
     const { sinceMs, timeline, failure } = monitor;
     const omitted = failure && `The console cannot observe the cluster now. ${failure.message}`;
     return { sinceMs, events: timeline.events, omitted };

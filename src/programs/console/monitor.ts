@@ -32,6 +32,8 @@ const PERIOD_MS = 2_000;
 /** The polling period while no page is open. */
 const IDLE_PERIOD_MS = 15_000;
 const MEMBER_TIMEOUT_MS = 4_000;
+/** A poll waits much longer for a frozen member. Pages do not wait for it beyond this. */
+const OVERDUE_MS = 2_000;
 /** Long enough for the client to turn from a frozen member to another. */
 const CONTACT_TIMEOUT_MS = 2_800;
 const CHART_MS = 10 * 60_000;
@@ -58,6 +60,11 @@ export class Monitor {
   );
   #refreshing: Promise<void> | undefined;
   #refreshedAtMs = Number.NEGATIVE_INFINITY;
+  /** Resolves when the latest poll has run for OVERDUE_MS. */
+  #overdue: Promise<void> | undefined;
+  /** The URLs that responded to the last finished poll, and to the latest one so far. */
+  #responded: ReadonlyMap<string, bigint> = new Map();
+  #responding: ReadonlyMap<string, bigint> = new Map();
   #hasContact = true;
   /** Aborted to drop the result of the running poll. Undefined if that replaces a dropped one. */
   #droppable: AbortController | undefined;
@@ -110,7 +117,13 @@ export class Monitor {
     while (this.#refreshing !== undefined) await this.#refreshing;
   }
 
+  /** Like `refresh`, but does not wait for a poll that is overdue. */
+  async refreshBriefly(): Promise<void> {
+    await Promise.race([this.refresh(), this.#overdue]);
+  }
+
   #startPoll(droppable: AbortController | undefined): void {
+    this.#overdue = new Promise((resolve) => setTimeout(resolve, OVERDUE_MS).unref());
     this.#droppable?.abort();
     this.#droppable = droppable;
     const isDropped = (): boolean => droppable?.signal.aborted === true;
@@ -138,6 +151,14 @@ export class Monitor {
   }
 
   async cluster(): Promise<ClusterView> {
+    await this.refreshBriefly();
+    const late = [...this.#responded.keys()].filter((url) => !this.#responding.has(url));
+    if (late.length > 0 && !(this.#state instanceof RequestRefused)) {
+      const rest = "The rest of this page is from before that.";
+      const summary = `Waiting for a response from ${late.sort().join(", ")}. ${rest}`;
+      const tone = this.#state.tone === "error" ? "error" : "warning";
+      return { ...this.#state, tone, summary, samples: this.#samples };
+    }
     await this.refresh();
     if (this.#state instanceof RequestRefused) throw this.#state;
     return { ...this.#state, samples: this.#samples };
@@ -168,6 +189,7 @@ export class Monitor {
   async #observe(atMs: number, isDropped: () => boolean): Promise<void> {
     const failures: unknown[] = [];
     const responders = new Map<string, bigint>();
+    this.#responding = responders;
     const reader = this.#reader(failures, responders);
     const poll = await pollCluster(reader, this.#client.endpoints).finally(() => {
       // Report rejected credentials as an error. Otherwise the members would appear to be down.
@@ -192,6 +214,7 @@ export class Monitor {
       this.#samples = [...recent, sampleOf(now, before)];
     }
     this.#last = now;
+    this.#responded = responders;
     this.#state = clusterStateOf(now, this.fleet);
   }
 
