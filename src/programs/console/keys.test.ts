@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { searchKeys } from "./keys.ts";
+import { searchKeys, waitForChange } from "./keys.ts";
 import { RequestFields } from "./request.ts";
 
 const nameOf = (at: number): string => String(at).padStart(6, "0");
@@ -32,4 +32,16 @@ test("key search: every step is bounded, and together they find each match once"
       names.filter((name) => name.includes(contains)),
     );
   }
+});
+
+test("waitForChange: the watch is on a member that lags → the next wait covers what it lacked", async () => {
+  const resumesAfter = async (memberRevision: number): Promise<number> => {
+    const created = Promise.resolve({ revision: memberRevision });
+    const client = {
+      kv: { get: async () => ({ header: { revision: 9 } }) },
+      watch: () => Object.assign([], { created, cancel: () => {} }),
+    };
+    return (await waitForChange(client, new RequestFields('{"prefix":"a","after":5}'))).revision;
+  };
+  assert.deepEqual(await Promise.all([3, 7, 12].map(resumesAfter)), [5, 7, 9]);
 });

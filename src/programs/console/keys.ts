@@ -134,7 +134,10 @@ export async function waitForChange(
       const last = events.at(-1)?.kv.modRevision;
       if (last !== undefined) return { revision: Math.max(last, revision), hasChanged: true };
     }
-    return { revision, hasChanged: mayHaveMissed };
+    if (mayHaveMissed) return { revision, hasChanged: true };
+    // A member that lags has shown only that nothing changed up to its own revision.
+    const watched = Math.max(after, (await watch.created).revision);
+    return { revision: Math.min(revision, watched), hasChanged: false };
   } catch (error) {
     if (isRefusal(error, "Compacted")) return { revision, hasChanged: true };
     throw error;
