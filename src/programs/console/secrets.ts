@@ -8,7 +8,8 @@ const KEY_KINDS =
   "private|api|access|account|client|app|signing|encryption|master|license|shared|ssh|tls";
 const WORD =
   "(?:secret|passw(?:or)?d|passphrase|passcode|pwd|requirepass|masterauth|token(?!iz)|credential|" +
-  `(?<![a-z])(?:pass|psk|creds)(?![a-z])|(?:${KEY_KINDS})[-_.]?key)`;
+  "(?:(?<![a-z])(?:pass|psk|creds)|(?:db|root|admin|bind|store)_?p(?:ass|w))(?![a-z])|" +
+  `(?:${KEY_KINDS})[-_.]?key)`;
 /** A name that contains such a word, from that word on. */
 const NAME = `${WORD}[\\w.-]{0,40}`;
 
@@ -19,15 +20,18 @@ const SECRET_TEXT = new RegExp(
     `(?:${NAME}|(?<![a-z])auth(?:orization)?)["'\\]]{0,2}\\s*[:=>]`,
     `<[\\w:.-]{0,40}${NAME}\\s`,
     // A name with its value in another field, as in a pod's variables or in unknown protobuf.
-    `(?:name|key|\\d)["']?\\s{0,9}[:=>]\\s{0,9}["']?[\\w.-]{0,60}${WORD}(?:s|_key)?(?![\\w.-])`,
+    `(?:name|key|\\d)["']?\\s{0,9}[:=>]\\s{0,9}["']?[\\w.-]{0,60}${WORD}s?(?![a-z\\d.-])`,
     `${NAME}["']?[\\s,]*["']?value`,
     // A command-line flag, or a directive as in redis.conf and .netrc.
     `--[\\w-]{0,40}${NAME}["',\\s]`,
-    `${WORD}[ \\t]+(?:"[^"\\n]{1,200}"|'[^'\\n]{1,200}'|\\S{1,200})[ \\t;]{0,9}\\r?$`,
+    `${WORD}[ \\t]+(?:["']|\\S{1,200}[ \\t;]{0,9}(?:#|\\r?$))`,
+    "\\blogin \\S{1,99} password ",
     `kind["']?\\s{0,9}:\\s{0,9}["']?Secret`,
     "PRIVATE KEY(?: BLOCK)?-----|AGE-SECRET-KEY-|PuTTY-User-Key-File",
     // A password in a URL, or in a data source name of Go.
-    "://[^\\s/:@]{0,99}:[^\\s/@]{1,199}@|:[^\\s:@]{1,99}@(?:tcp|unix)\\(",
+    '://[^\\s/:"]{0,99}:(?!\\d{1,5}[/"])[^\\s@]{1,199}@|:[^\\s:@]{1,99}@(?:tcp|unix)\\(',
+    // The private part of a JSON Web Key.
+    '"[dk]"\\s{0,9}:\\s{0,9}"[\\w-]{22}',
     "\\bBearer [\\w.~+/-]{16}",
   ].join("|"),
   "im",
@@ -36,7 +40,7 @@ const SECRET_TEXT = new RegExp(
 const SECRET_FORM = new RegExp(
   [
     "(?<![\\w-])eyJ[\\w-]{8,999}\\.eyJ",
-    "\\b(?:gh[pousr]_|github_pat_|glpat-|xox[abps]-|[sr]k_live_|hvs\\.|AKIA)[\\w-]{16}",
+    "\\b(?:gh[pousr]_|github_pat_|glpat-|xox[abps]-|[sr]k_live_|sk-(?:proj|ant)-|hvs\\.|AKIA|AIza)[\\w-]{16}",
     "\\$(?:2[aby]|argon2id?|apr1|6)\\$",
     "hooks\\.slack\\.com/services/",
   ].join("|"),
@@ -61,9 +65,7 @@ function hasSecret(text: string): boolean {
 
 /** Whether the text has a private key in base64, as a kubeconfig does. */
 function hasEncodedKey(text: string): boolean {
-  return text
-    .matchAll(BASE64)
-    .some(([run]) => Buffer.from(run.slice(0, 200), "base64").includes("PRIVATE KEY"));
+  return text.matchAll(BASE64).some(([run]) => Buffer.from(run, "base64").includes("PRIVATE KEY"));
 }
 
 function withWordBreaks(name: string): string {
