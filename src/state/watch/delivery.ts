@@ -14,6 +14,7 @@ import {
   type EventPart,
   listEvents,
   RESPONSE_BYTES_TARGET,
+  type Whole,
 } from "./events.ts";
 import { OVERHEAD_BYTES } from "./fragments.ts";
 import type { Watch } from "./watch.ts";
@@ -23,9 +24,11 @@ export class Delivery {
   readonly #store: WatchedStore;
   /** A response with at least this many bytes of events is fragmented, if the watch allows it. */
   readonly fragmentedBytes: number;
+  readonly responseBytesMax: number;
   eventsSent = 0;
 
-  constructor(store: WatchedStore, fragmentBytesMax: number) {
+  constructor(store: WatchedStore, fragmentBytesMax: number, responseBytesMax = Infinity) {
+    this.responseBytesMax = responseBytesMax;
     this.#store = store;
     this.fragmentedBytes = Math.min(fragmentBytesMax - OVERHEAD_BYTES, RESPONSE_BYTES_TARGET);
   }
@@ -53,7 +56,8 @@ export class Delivery {
       const partRevision = at === last ? revision : part.lastRevision;
       // Encode before moving the cursor, because the store may throw.
       const whole = this.#whole(watch, part, rest);
-      this.#respond(watch, part.refs[0] as ChangeRef, part.refs.length, whole, partRevision);
+      if (whole === "too-large") stream.cancelTooLarge(watch, part.lastRevision);
+      else this.#respond(watch, part.refs[0] as ChangeRef, part.refs.length, whole, partRevision);
       if (watch.isClosed) return true;
       if (stream.isBlocked) return at === last;
     }
@@ -62,7 +66,8 @@ export class Delivery {
 
   /** Sends `watch` its events from one large revision. The stream must be open and not blocked. */
   sendCollected(watch: Watch, { first, count, whole }: CollectedEvents): void {
-    this.#respond(watch, first, count, whole, first.revision);
+    if (whole === "too-large") watch.stream.cancelTooLarge(watch, first.revision);
+    else this.#respond(watch, first, count, whole, first.revision);
   }
 
   /**
@@ -89,9 +94,14 @@ export class Delivery {
   }
 
   /** The events of `part` in one buffer; undefined when they are to go out in fragments. */
-  #whole(watch: Watch, part: EventPart, list: EventList): Buffer | undefined {
+  #whole(watch: Watch, part: EventPart, list: EventList): Whole | undefined {
     const isLarge = part.refs.length > 1 && part.bytes >= this.fragmentedBytes;
     if (isLarge && watch.isFragmenting) return undefined;
-    return (part.encoded ??= encodeAll(part.refs, this.#store, list.hasPrevKv));
+    return (part.encoded ??= encodeAll(
+      part.refs,
+      this.#store,
+      list.hasPrevKv,
+      this.responseBytesMax,
+    ));
   }
 }

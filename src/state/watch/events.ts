@@ -54,8 +54,11 @@ export interface EventPart {
   /** The size of the encoded events in bytes. Counting stops at RESPONSE_BYTES_TARGET. */
   readonly bytes: number;
   /** The concatenated events, cached by the first unfragmented send. */
-  encoded: Buffer | undefined;
+  encoded: Whole | undefined;
 }
+
+/** The events of one response in one buffer, or a refusal to build a buffer of their size. */
+export type Whole = Buffer | "too-large";
 
 /** The events that a set of watchers gets from a batch, split into responses if large. */
 export interface EventList {
@@ -70,7 +73,7 @@ export interface CollectedEvents {
   readonly first: ChangeRef;
   readonly count: number;
   /** The encoded events; undefined if they are to be sent in fragments. */
-  readonly whole: Buffer | undefined;
+  readonly whole: Whole | undefined;
 }
 
 /** Groups changes into responses. `refs` must be non-empty and in revision order. */
@@ -106,8 +109,17 @@ export function encodeAll(
   refs: readonly ChangeRef[],
   store: WatchedStore,
   hasPrevKv: boolean,
-): Buffer {
-  return join(refs.map((ref) => ref.encoded(store, hasPrevKv)));
+  bytesMax: number,
+): Whole {
+  const events: Buffer[] = [];
+  let bytes = 0;
+  for (const ref of refs) {
+    const encoded = ref.encoded(store, hasPrevKv);
+    bytes += encoded.length;
+    if (bytes > bytesMax) return "too-large";
+    events.push(encoded);
+  }
+  return join(events);
 }
 
 export function join(chunks: readonly Buffer[]): Buffer {

@@ -57,7 +57,7 @@ class Hub implements WatchHub, StreamHost {
     this.#isPaused = options.isPaused ?? (() => false);
     const { budgetBytes } = options;
     this.#history = new History(store, budgetBytes);
-    this.#delivery = new Delivery(store, options.fragmentBytesMax);
+    this.#delivery = new Delivery(store, options.fragmentBytesMax, options.responseBytesMax);
     const waitsOn = (source: WatchedStore): DiskWaits =>
       new DiskWaits(source, this.#index, () => this.#announce());
     this.#live = new LiveQueue(

@@ -217,6 +217,7 @@ export class Laggards {
       revision,
       watches,
       fragmentedBytes: this.#delivery.fragmentedBytes,
+      responseBytesMax: this.#delivery.responseBytesMax,
       budgetBytes: this.#budgetBytes,
     });
     this.#round = this.#newRound(lo, revision, [], large);

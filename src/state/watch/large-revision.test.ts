@@ -12,10 +12,14 @@ const KEYS = Array.from({ length: 12_000 }, (_, at) => `k${10_000 + at}`);
 const STEP_WORK = 500;
 
 /** A store whose revision 2 has put all KEYS. */
-async function setUp(value = "v") {
+async function setUp(value = "v", responseBytesMax?: number) {
   const backend = new MemoryBackend();
   const store = await openStore(backend, { yieldToLoop: () => Promise.resolve() });
-  const hub = createWatchHub(store, { progressIntervalMs: 1_000, fragmentBytesMax: 50_000 });
+  const hub = createWatchHub(store, {
+    progressIntervalMs: 1_000,
+    fragmentBytesMax: 50_000,
+    responseBytesMax,
+  });
   const write = (run: (tx: WriteTransaction) => void): void => {
     const tx = store.begin();
     run(tx);
@@ -46,7 +50,7 @@ async function setUp(value = "v") {
   };
   const deleteAll = () => write((tx) => tx.deleteRange("k", "l"));
   const putLater = () => write((tx) => tx.put("k10005", Buffer.from("later"), 0n));
-  return { store, hub, rows, step, watch, deleteAll, putLater };
+  return { store, hub, rows, step, watch, deleteAll, putLater, write };
 }
 
 /** For each response: revision, number of events, and "+" for a fragment. */
@@ -146,3 +150,25 @@ test("WatchHub: no watch sees the changes of an open transaction", async () => {
   while (step());
   assert.deepEqual(shapeOf(sink.take()), ["3:2"]);
 });
+
+for (const [size, end, count] of [
+  ["many", "l", 12_000],
+  ["a few", "k10200", 200],
+] as const) {
+  test(`watch: the events of ${size} deleted keys exceed the memory limit → only a watch that needs them whole is canceled`, async () => {
+    const { step, watch, write } = await setUp("v".repeat(1_000), 150_000);
+    while (step());
+    const [whole, fragments] = [false, true].map((fragment) => watch({ prevKv: true, fragment }));
+    const point = watch({ key: "k10005", rangeEnd: "", prevKv: true });
+    write((tx) => tx.deleteRange("k", end));
+    while (step());
+    assert.deepEqual(
+      whole.take().map(({ kind, compactRevision }) => [kind, compactRevision]),
+      [["canceled", 4]],
+    );
+    assert.deepEqual(
+      [fragments, point].map((sink) => eventsOf(sink.take()).length),
+      [count, 1],
+    );
+  });
+}

@@ -26,7 +26,7 @@ interface Collector {
   count: number;
   /** Total size of `chunks` and `encodedEvents`. */
   bytes: number;
-  /** The events encoded so far; undefined once it is clear that they will be sent in fragments. */
+  /** The events encoded so far; undefined once it is clear that they are not sent whole. */
   chunks: Buffer[] | undefined;
   /** Events of the current slice. */
   encodedEvents: Buffer[];
@@ -40,6 +40,8 @@ export interface LargeRevisionOptions {
   readonly watches: readonly Watch[];
   /** A response with at least this many bytes of events is fragmented, if the watch allows it. */
   readonly fragmentedBytes: number;
+  /** More bytes of events than this are never collected for one response. */
+  readonly responseBytesMax: number;
   /** A limit on the bytes of encoded events, used if it is lower than COLLECTED_BYTES_MAX. */
   readonly budgetBytes?: number | undefined;
 }
@@ -98,7 +100,10 @@ export class LargeRevision {
   /** Whether this pass over the revision collects the events that `watch` needs. */
   covers(watch: Watch): boolean {
     const collector = this.#collectors.get(watch.group);
-    return collector !== undefined && (collector.chunks !== undefined || watch.isFragmenting);
+    return (
+      collector !== undefined &&
+      (collector.needsWhole || collector.chunks !== undefined || watch.isFragmenting)
+    );
   }
 
   /**
@@ -109,6 +114,7 @@ export class LargeRevision {
     const collector = this.#collectors.get(watch.group) as Collector;
     const { first, count, chunks } = collector;
     if (first === undefined) return undefined;
+    if (chunks === undefined && !watch.isFragmenting) return { first, count, whole: "too-large" };
     if (chunks === undefined || (watch.isFragmenting && this.#isFragmented(collector))) {
       return { first, count, whole: undefined };
     }
@@ -125,9 +131,10 @@ export class LargeRevision {
     collector.encodedEvents.push(encoded);
     collector.bytes += encoded.length;
     this.#bytes += encoded.length;
-    if (collector.needsWhole || !this.#isFragmented(collector)) return;
+    const isTooLarge = collector.bytes > this.#options.responseBytesMax;
+    if (collector.needsWhole ? !isTooLarge : !this.#isFragmented(collector)) return;
     // Drop the encoded events. They go out in fragments, which are reread from history as the
-    // client can take them.
+    // client can take them. A watch that takes no fragments is canceled.
     this.#bytes -= collector.bytes;
     collector.bytes = 0;
     collector.chunks = undefined;

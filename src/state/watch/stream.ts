@@ -215,8 +215,21 @@ export class HubStream implements WatchStream, WatchOwner {
     this.#sendCanceled(watch.id, this.#host.compactRevision);
   }
 
-  #sendCanceled(watchId: WatchId, compactRevision: number): void {
-    this.#answered(this.sink.canceled(watchId, this.#host.currentRevision, compactRevision));
+  /**
+   * Cancels a watch whose events of `revision` do not fit in memory. The revision is reported as
+   * compacted, because only then do clients read the keys again instead of resuming before it.
+   */
+  cancelTooLarge(watch: Watch, revision: number): void {
+    this.#remove(watch);
+    const reason =
+      `the events of revision ${revision} do not fit in the member's memory limit; read the keys ` +
+      "again, or watch with fragment=true";
+    this.#sendCanceled(watch.id, revision + 1, reason);
+  }
+
+  #sendCanceled(watchId: WatchId, compactRevision: number, reason?: string): void {
+    const { currentRevision } = this.#host;
+    this.#answered(this.sink.canceled(watchId, currentRevision, compactRevision, reason));
     // A pending progress request may have been waiting for this watch. Answer it only after the
     // client has been told of the cancellation.
     this.progressTarget = Math.min(this.progressTarget, this.#host.currentRevision);

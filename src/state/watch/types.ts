@@ -34,9 +34,9 @@ export interface WatchSink {
   /**
    * Tells the client that a watch has ended (canceled=true), and its ID is free again.
    * `compactRevision` is > 0 if history that the watch needs was compacted, and otherwise 0.
-   * cancel_reason is empty in both cases (WA-06, WA-08).
+   * cancel_reason is empty in both cases (WA-06, WA-08), unless a `reason` is given.
    */
-  canceled(watchId: WatchId, revision: number, compactRevision: number): boolean;
+  canceled(watchId: WatchId, revision: number, compactRevision: number, reason?: string): boolean;
   /**
    * Sends events to one watch, in revision order. `encodedEvents` holds them encoded as the
    * repeated `events` field (11) of a WatchResponse. The buffer is shared with other watches, so it
@@ -122,6 +122,8 @@ export interface WatchHubOptions {
    * is lower than that buffer's default.
    */
   readonly budgetBytes?: number | undefined;
+  /** A watch without fragment=true is canceled if one revision has more bytes of events for it. */
+  readonly responseBytesMax?: number | undefined;
   /** Whether to hold back progress notifications, because the store's revision may be wrong. */
   readonly isPaused?: () => boolean;
 }

@@ -41,6 +41,7 @@ export interface WatchOwner {
   /** Marks the watch as lagging, so that it gets its next events from history. */
   fallBehind(watch: Watch): void;
   removeBehind(watch: Watch): void;
+  cancelTooLarge(watch: Watch, revision: number): void;
 }
 
 export class WatchGroup {

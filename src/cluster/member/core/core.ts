@@ -104,6 +104,7 @@ export function openCore(environment: MemberEnvironment, inputs: MemberInputs): 
     progressIntervalMs,
     fragmentBytesMax: settings.requestBytesMax + GRPC_OVERHEAD_BYTES,
     budgetBytes: settings.memory?.cache,
+    responseBytesMax: settings.memory?.watchResponse,
     isPaused: () => repair.isQuarantined,
     onBroken: (error) => stateRepair.repairOrFail(error),
   });

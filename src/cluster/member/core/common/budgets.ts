@@ -27,6 +27,8 @@ export interface MemoryBudgets {
   readonly heap: number;
   /** The budget for a transaction or delete response, which is built in memory and copied twice. */
   readonly response: number;
+  /** The budget for the events of one revision, if a watch needs them in one response. */
+  readonly watchResponse: number;
   /** The budget for each of: waiting requests, proposals in Raft, and appends to one follower. */
   readonly queue: number;
   /**
@@ -71,6 +73,7 @@ export function memoryBudgetsOf(limitBytes: number, requestBytesMax: number): Me
     state: Math.floor(Math.max(limitBytes / 8, (limitBytes - RUNTIME_BYTES) / 2)),
     heap: share(2),
     response: forRequests(16),
+    watchResponse: 2 * forRequests(16),
     queue: forRequests(32),
     writes: forRequests(16),
     overlay: share(16),

@@ -24,6 +24,7 @@ export interface WatchPumpOptions {
   readonly progressIntervalMs: number;
   readonly fragmentBytesMax: number;
   readonly budgetBytes?: number | undefined;
+  readonly responseBytesMax?: number | undefined;
   readonly clock: Clock;
   readonly timers: Pick<Timers, "after">;
   readonly scheduler: Scheduler;
