@@ -34,6 +34,15 @@ const SECRETS: Readonly<Record<string, string>> = {
   "PEM in base64, after a certificate": Buffer.from(
     `-----BEGIN CERTIFICATE-----\n${"A".repeat(900)}\n-----BEGIN PRIVATE KEY-----\nAAAA`,
   ).toString("base64"),
+  "JSON in base64": btoa('{"user":"ann","password":"x"}'),
+  "JSON in base64, in a field": `{"Value":"${btoa('{"user":"ann","password":"x"}')}"}`,
+  Consul: `{"encrypt": "${"a".repeat(43)}="}`,
+  "Consul in HCL": `encrypt = "${"a".repeat(22)}=="`,
+  Ceph: `[client.admin]\n\tkey = AQB${"a".repeat(35)}==`,
+  "a Redis ACL": "user ann on ~jobs:* +@all >x",
+  "a Redis ACL that begins with the password": "user ann >x on",
+  "a Redis ACL command": "ACL SETUSER ann >x",
+  "an Azure signature": `https://files.example/a?sv=2022-11-02&sig=${"a".repeat(43)}%3D`,
   JWK: `{"kty":"EC","d":"${"a".repeat(43)}"}`,
   PGP: "-----BEGIN PGP PRIVATE KEY BLOCK-----\nAAAA",
   age: "AGE-SECRET-KEY-1AAAA",
@@ -80,6 +89,13 @@ const ORDINARY = [
   "-----BEGIN CERTIFICATE-----\nAAAA",
   "-----BEGIN PUBLIC KEY-----\nAAAA",
   "automountServiceAccountToken: false\nimagePullSecrets: []",
+  btoa('{"user":"ann","replicas":3}'),
+  '{"encrypt":true,"encrypt_verify_incoming":false}',
+  "encrypt: /var/lib/application/volumes/data",
+  "[index]\nkey = customer_id",
+  "alert if user count >5 once a day",
+  "user ann on nopass ~* +@all",
+  "https://lists.example/?sig=storage",
   podWith("LOG_LEVEL"),
   object("ConfigMap", field(2, pair("color"))),
   "",
@@ -106,5 +122,6 @@ test("isSecret: a megabyte that nearly matches → checked in linear time", {
   for (const unit of [" ", "\\", "a", "-", ":", "1", "eyJ", "pwd", "name:", "://a", "<"]) {
     masks("config", `token${unit.repeat(1_000_000 / unit.length)}`);
   }
+  for (const unit of [" user on -a", " encrypt", "YWFh"]) masks("config", unit.repeat(100_000));
   assert.ok(masks("config", `${"a ".repeat(500_000)}password=x`));
 });

@@ -2,6 +2,7 @@
  * Guesses whether a value is a secret. It checks every text that a view can make of the value, and
  * prefers hiding too much. No pattern backtracks without a bound, since any client writes values.
  */
+import { isUtf8 } from "node:buffer";
 import { plain, prettyKubernetes, prettyProtobuf } from "#key-view";
 
 const KEY_KINDS =
@@ -12,6 +13,8 @@ const WORD =
   `(?:${KEY_KINDS})[-_.]?key)`;
 /** A name that contains such a word, from that word on. */
 const NAME = `${WORD}[\\w.-]{0,40}`;
+/** A rule of a Redis ACL that is not a password. */
+const REDIS_RULE = "(?:on|off|(?:reset|all|sanitize-)\\w{0,9}|[~%&+-]\\S{1,99})";
 
 const SECRET_KEY = new RegExp(`${WORD}|\\.key$|id_(?:rsa|ecdsa|ed25519)$`, "i");
 const SECRET_TEXT = new RegExp(
@@ -33,6 +36,13 @@ const SECRET_TEXT = new RegExp(
     // The private part of a JSON Web Key.
     '"[dk]"\\s{0,9}:\\s{0,9}"[\\w-]{22}',
     "\\bBearer [\\w.~+/-]{16}",
+    // The gossip key of Consul or Nomad.
+    `encrypt["'\\s:=]{1,40}[a-z\\d+/]{22,43}=`,
+    // A password in a Redis ACL.
+    `\\b(?:set)?user \\S{1,99}(?:(?: ${REDIS_RULE}){1,30} >\\S| >\\S{1,199} ${REDIS_RULE}(?!\\S))`,
+    "\\bsetuser \\S{1,99} >\\S",
+    // A shared access signature of Azure.
+    "\\bsig=[\\w%+/]{43}",
   ].join("|"),
   "im",
 );
@@ -43,6 +53,8 @@ const SECRET_FORM = new RegExp(
     "\\b(?:gh[pousr]_|github_pat_|glpat-|xox[abps]-|[sr]k_live_|sk-(?:proj|ant)-|hvs\\.|AKIA|AIza)[\\w-]{16}",
     "\\$(?:2[aby]|argon2id?|apr1|6)\\$",
     "hooks\\.slack\\.com/services/",
+    // A key of Ceph.
+    "\\bAQ[A-D][A-Za-z\\d+/]{35}==",
   ].join("|"),
 );
 /** Fields of Kubernetes that only refer to a secret. Nearly every pod has one. */
@@ -55,7 +67,7 @@ export function isSecret(key: Buffer, value: Buffer): boolean {
   // The hex dump shows the raw bytes as letters. UTF-16 is readable there despite its zeros.
   const raw = value.toString("latin1").replaceAll("\0", "");
   const decoded = prettyKubernetes(value, plain) ?? prettyProtobuf(value, plain) ?? "";
-  return [raw, decoded].map(unescaped).some((text) => hasSecret(text) || hasEncodedKey(text));
+  return [raw, decoded].map(unescaped).some((text) => hasSecret(text) || hasEncodedSecret(text));
 }
 
 function hasSecret(text: string): boolean {
@@ -63,9 +75,13 @@ function hasSecret(text: string): boolean {
   return SECRET_FORM.test(text) || SECRET_TEXT.test(fields) || /[a-z]Pass["']?\s*[:=]/.test(text);
 }
 
-/** Whether the text has a private key in base64, as a kubeconfig does. */
-function hasEncodedKey(text: string): boolean {
-  return text.matchAll(BASE64).some(([run]) => Buffer.from(run, "base64").includes("PRIVATE KEY"));
+/** Whether the text has a secret in base64, as a kubeconfig does. */
+function hasEncodedSecret(text: string): boolean {
+  return text.matchAll(BASE64).some(([run]) => {
+    const bytes = Buffer.from(run, "base64");
+    // Binary data, such as a certificate, would match the short patterns by chance.
+    return isUtf8(bytes) ? hasSecret(unescaped(bytes.toString())) : bytes.includes("PRIVATE KEY");
+  });
 }
 
 function withWordBreaks(name: string): string {
