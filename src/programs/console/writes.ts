@@ -22,7 +22,19 @@ export async function putKey(client: Client, fields: RequestFields): Promise<voi
 /** Sets a key back to an earlier version. It copies the bytes, so binary values work too. */
 export async function revertKey(client: Client, fields: RequestFields): Promise<void> {
   const revision = fields.count("toRevision");
-  const [earlier] = (await client.kv.get(keyOf(fields), { revision })).kvs;
+  const key = keyOf(fields);
+  const { kvs } = await client.kv.get(key, { revision }).catch(async (error: unknown) => {
+    if (fields.attempt() === "first" || !isRefusal(error, "Compacted")) throw error;
+    // Without the value, no later attempt can send the revert or recognize it.
+    const [now] = (await client.kv.get(key, { keysOnly: true })).kvs;
+    const state =
+      now?.modRevision === fields.count("modRevision")
+        ? "The key has not changed so far."
+        : "Your change may have been made before that. See the Changes page.";
+    const text = `Revision ${revision} has been compacted, so the revert cannot be sent again.`;
+    throw new RequestRefused("conflict", `${text} ${state}`);
+  });
+  const [earlier] = kvs;
   if (earlier === undefined) {
     const text = `The key did not exist at revision ${revision}. Choose one from its history.`;
     throw new RequestRefused("invalid", text);
