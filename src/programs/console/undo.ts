@@ -50,7 +50,22 @@ export async function makeUndo(
     const { message } = refusalOf(error);
     throw new RequestRefused("unknown", `The undo stopped, and may be partly applied. ${message}`);
   });
+  // After a lost response, the first attempt may have written the keys that are not listed here.
+  if (fields.attempt() === "first") refuseIfAllSkipped(outcomes);
   return { ...viewOf(outcomes), ...revisions };
+}
+
+function refuseIfAllSkipped(outcomes: readonly UndoStep[]): void {
+  const reasons = outcomes.flatMap((step) => (step.action === "skip" ? [step.reason] : []));
+  if (reasons.length === 0 || reasons.length < outcomes.length) return;
+  const causes = [...new Set(reasons)].map((reason) => SKIP_REASONS[reason]).join(", or ");
+  const remedy = reasons.includes("denied")
+    ? "Ask for a role that may write these keys."
+    : "Check their current state before you go on.";
+  throw new RequestRefused(
+    reasons.includes("written-later") ? "conflict" : "refused",
+    `Nothing was undone. Each key was skipped because ${causes}. ${remedy}`,
+  );
 }
 
 async function plan(
