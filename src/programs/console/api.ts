@@ -10,7 +10,10 @@ export type AuthMode = "none" | "token" | "cluster";
 export type ValueFormat = "text" | "json" | "yaml" | "protobuf" | "hex";
 
 export interface Failure {
-  /** "unknown": a write may or may not have been applied. After all others, it was not. */
+  /**
+   * "unknown": a write may or may not have been applied. After all others, it was not, except for
+   * the part of an undo that the message counts.
+   */
   readonly kind:
     | "login"
     | "denied"

@@ -46,10 +46,25 @@ export async function makeUndo(
   const outcomes: UndoStep[] = steps.filter(({ action }) => action === "skip");
   if (fields.attempt() === "check" && outcomes.length < steps.length) throw notApplied();
   const writer = new UndoWriter({ client, options: {} }, (outcome) => outcomes.push(outcome));
-  await writer.write(steps).catch((error: unknown) => {
-    const { message } = refusalOf(error);
-    throw new RequestRefused("unknown", `The undo stopped, and may be partly applied. ${message}`);
-  });
+  try {
+    await writer.write(steps);
+  } catch (error) {
+    const { kind, message } = refusalOf(error);
+    const unknown = (): never => {
+      throw new RequestRefused(
+        "unknown",
+        `The undo stopped, and may be partly applied. ${message}`,
+      );
+    };
+    if (kind === "unavailable") unknown();
+    // Read what is left, since etcd applies the write that crosses its quota and then refuses it.
+    const rest = await plan(client, fields, signal, previewed).catch(unknown);
+    const left = new Set(rest.steps.map(({ key }) => key));
+    const changes = steps.filter(({ action }) => action !== "skip");
+    const undone = changes.filter(({ key }) => !left.has(key)).length;
+    if (undone === changes.length) return { ...viewOf(steps), ...revisions };
+    throw new RequestRefused(kind, `Keys undone: ${undone} of ${changes.length}. ${message}`);
+  }
   // After a lost response, the first attempt may have written the keys that are not listed here.
   if (fields.attempt() === "first") refuseIfAllSkipped(outcomes);
   return { ...viewOf(outcomes), ...revisions };
