@@ -246,6 +246,13 @@ describe("console under failures", { skip: SKIP }, () => {
     await lost("the cluster");
     await see("Out of date since");
     await see("Outcome unknown: Delete zoo/new");
+    const banner = () => page.getByText("No contact with the cluster since").textContent();
+    const atFirst = await banner();
+    await page.route("**/api/contact", (route) => route.abort());
+    await lost("the console");
+    await page.unroute("**/api/contact");
+    await lost("the cluster");
+    assert.equal(await banner(), atFirst);
     await screenshot(page, "no-quorum-keys");
     await visitAll(() => lost("the cluster"));
     await follow("Events");

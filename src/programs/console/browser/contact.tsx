@@ -10,6 +10,8 @@ const TIMEOUT_MS = 3_500;
 
 interface Contact {
   readonly lost?: { readonly peer: string; readonly problem: string; readonly sinceMs: number };
+  /** When the outage began. It stays the same if the peer that is lost changes. */
+  readonly outageMs?: number;
   /** When contact was last lost or regained. Data that was asked for earlier is out of date. */
   readonly changedMs: number;
 }
@@ -18,7 +20,7 @@ export const contact = new Shared<Contact>({ changedMs: 0 });
 
 export async function keepContact(): Promise<never> {
   for (;;) {
-    const sinceMs = Date.now();
+    const askedMs = Date.now();
     const { peer, problem } = await call("contact", {}, { timeoutMs: TIMEOUT_MS }).then(
       (response) => ({ ...response, peer: "the cluster" }),
       // A refusal means that the session has ended, for which the login form is shown.
@@ -27,9 +29,11 @@ export async function keepContact(): Promise<never> {
         problem: error.isUnanswered ? error.message : undefined,
       }),
     );
+    const { outageMs = askedMs } = contact.value;
+    const sinceMs = peer === "the cluster" ? outageMs : askedMs;
     const lost = problem === undefined ? undefined : { peer, problem, sinceMs };
     if (lost?.peer !== contact.value.lost?.peer) {
-      contact.value = { ...(lost && { lost }), changedMs: Date.now() };
+      contact.value = { ...(lost && { lost, outageMs }), changedMs: Date.now() };
     } else if (lost !== undefined && contact.value.lost !== undefined) {
       contact.value = { ...contact.value, lost: { ...contact.value.lost, problem: lost.problem } };
     }

@@ -68,7 +68,7 @@ export function useLoad<Data>(
   type State = Loaded<Data> & { id?: string; askedMs?: number; tick?: number; isWhole?: boolean };
   const [state, setState] = useState<State>({});
   const [round, setRound] = useState(0);
-  const { lost, changedMs } = contact.use();
+  const { outageMs = 0, changedMs } = contact.use();
   const followedMs = snapshot === undefined ? changedMs : 0;
   useEffect(() => {
     if (inputs === undefined) return undefined;
@@ -108,7 +108,8 @@ export function useLoad<Data>(
   if (state.id !== id) return {};
   const { data, error, askedMs = 0 } = state;
   const isStale = data !== undefined && (error !== undefined || askedMs < followedMs);
-  const sinceMs = error === undefined || lost ? Math.max(askedMs, lost?.sinceMs ?? 0) : askedMs;
+  // Data that is not polled was current until the outage began.
+  const sinceMs = everyMs === undefined ? Math.max(askedMs, outageMs) : askedMs;
   return { data, error, staleSinceMs: isStale ? sinceMs : undefined };
 }
 
