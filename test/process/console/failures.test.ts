@@ -214,6 +214,17 @@ describe("console under failures", { skip: SKIP }, () => {
     await press("Cancel");
   });
 
+  test("console: a tab becomes visible again → its data is marked until it has loaded", async () => {
+    await follow("Cluster");
+    await see("The cluster is healthy");
+    const held = Promise.withResolvers<void>();
+    await page.route("**/api/cluster", (route) => held.promise.then(() => route.continue()));
+    await page.evaluate('document.dispatchEvent(new Event("visibilitychange"))');
+    await page.getByText("Out of date since").waitFor({ timeout: NOTICE_MS }).finally(held.resolve);
+    await recovered();
+    await page.unrouteAll({ behavior: "wait" });
+  });
+
   test("console: a frozen console → every page says so, and recovers", async () => {
     await follow("Cluster");
     await see("The cluster is healthy");

@@ -9,6 +9,7 @@ import { type CallError, call, pause } from "./client.tsx";
 import { contact } from "./contact.tsx";
 import { clockText } from "./format.tsx";
 import { Problem } from "./parts.tsx";
+import { Shared } from "./shared.tsx";
 import { endedWrites } from "./writing.tsx";
 
 const CHANGE_PAUSE_MS = 1_000;
@@ -41,6 +42,12 @@ type Ask = <Name extends CallName>(
   request: RequestOf<Name>,
 ) => Promise<ResponseOf<Name>>;
 
+/** When the tab last became visible. A hidden tab neither polls nor follows changes. */
+const shown = new Shared(0);
+document.addEventListener("visibilitychange", () => {
+  if (!document.hidden) shown.value = Date.now();
+});
+
 let running = 0;
 const waiting: (() => void)[] = [];
 
@@ -61,7 +68,7 @@ async function inTurn<T>(run: () => Promise<T>): Promise<T> {
 export function useLoad<Data>(
   inputs: unknown,
   load: (ask: Ask, show: (partial: Data) => void) => Promise<Data>,
-  { everyMs, tick = 0, isCostly, snapshot, timeoutMs }: LoadOptions = {},
+  { everyMs, tick, isCostly, snapshot, timeoutMs }: LoadOptions = {},
 ): Loaded<Data> {
   const id = JSON.stringify([inputs, snapshot]);
   /** `tick` is the one that was last loaded, and is missing while the next load must wait. */
@@ -69,7 +76,9 @@ export function useLoad<Data>(
   const [state, setState] = useState<State>({});
   const [round, setRound] = useState(0);
   const { outageMs = 0, changedMs } = contact.use();
-  const followedMs = snapshot === undefined ? changedMs : 0;
+  const shownMs = shown.use();
+  const resumedMs = everyMs === undefined && tick === undefined ? 0 : shownMs;
+  const followedMs = snapshot === undefined ? Math.max(changedMs, resumedMs) : 0;
   useEffect(() => {
     if (inputs === undefined) return undefined;
     const stop = new AbortController();
@@ -93,7 +102,7 @@ export function useLoad<Data>(
         if (isPassing) waitMs = RETRY_MS;
         update(({ tick: _, ...old }) => (isPassing ? { ...old, error } : { error }));
       }
-      update((old) => ({ ...old, tick }));
+      update((old) => ({ ...old, tick: tick ?? 0 }));
       if (waitMs === undefined) return;
       await pause(waitMs);
       if (!signal.aborted) setRound((count) => count + 1);
@@ -101,15 +110,16 @@ export function useLoad<Data>(
     void run();
     return () => stop.abort();
   }, [id, round, followedMs]);
-  const isBehind = state.id === id && state.tick !== undefined && state.tick !== tick;
+  const isBehind = state.id === id && state.tick !== undefined && state.tick !== (tick ?? 0);
   useEffect(() => {
     if (isBehind) setRound((count) => count + 1);
   }, [state, isBehind]);
   if (state.id !== id) return {};
   const { data, error, askedMs = 0 } = state;
   const isStale = data !== undefined && (error !== undefined || askedMs < followedMs);
-  // Data that is not polled was current until the outage began.
-  const sinceMs = everyMs === undefined ? Math.max(askedMs, outageMs) : askedMs;
+  // Data that is not polled was current until the outage began, unless the tab was hidden.
+  const sinceMs =
+    everyMs === undefined && askedMs >= resumedMs ? Math.max(askedMs, outageMs) : askedMs;
   return { data, error, staleSinceMs: isStale ? sinceMs : undefined };
 }
 
