@@ -62,6 +62,8 @@ const MEMBER_STATE = object({
     applied: count,
     revision: count,
     isCompacted: boolean,
+    /** How many of the stored revisions are not current values. Missing before 0.9.0. */
+    historyPercent: count.optional(),
     /** Missing if the member's release lacks --auto-compaction-mode=space. */
     compactsForSpace: boolean.optional(),
     dbBytes: count,

@@ -244,9 +244,11 @@ function unchecked(name: string, absence: Absence | undefined): Finding[] {
 
 function progressFindings({ report }: ReportedMember, row: MemberRow): Finding[] {
   const { name, role, lagEntries: entries = 0, lagSeconds: seconds = 0, quotaShare = 0 } = row;
-  const { revision = 0, isCompacted = false, compactsForSpace } = report?.member?.status ?? {};
+  const status = report?.member?.status;
+  const { revision = 0, isCompacted = false, historyPercent, compactsForSpace } = status ?? {};
+  const history = { revision, isCompacted, historyPercent, compactsForSpace };
   const percent = Math.round(quotaShare * 100);
-  const use = { name, place: report?.place, percent, revision, isCompacted, compactsForSpace };
+  const use = { name, place: report?.place, percent, ...history };
   // A replica does not enforce its own storage quota, so only its lag is checked.
   if (role === "replica") {
     return seconds > REPLICA_LAG_SECONDS_MAX

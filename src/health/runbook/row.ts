@@ -34,16 +34,21 @@ export function withCommands(row: RunbookRow, ...commands: string[]): RunbookRow
 export interface CompactionFacts {
   readonly revision: number;
   readonly isCompacted?: boolean;
+  /** How many of the stored revisions are not current values. */
+  readonly historyPercent?: number | undefined;
   /** Whether it has --auto-compaction-mode=space. Missing if its release lacks that mode. */
   readonly compactsForSpace?: boolean | undefined;
 }
+
+/** With less history than this, a compaction is unlikely to free enough to clear NOSPACE. */
+const LITTLE_HISTORY_PERCENT = 10;
 
 /**
  * The advice and commands that free space in the store. `otherwise` is the last resort that the
  * advice offers, and `after` lists commands to run after the compaction.
  */
 export function freeSpace(
-  { revision, isCompacted, compactsForSpace, place }: Facts<CompactionFacts>,
+  { revision, isCompacted, historyPercent = 100, compactsForSpace, place }: Facts<CompactionFacts>,
   otherwise: string,
   ...after: string[]
 ): Required<Pick<RunbookRow, "action" | "commands">> {
@@ -55,6 +60,13 @@ export function freeSpace(
     return { action: `no history is left to discard: ${first}${rest}`, commands: after };
   }
   const compaction = `holdfast ctl compaction --physical ${revision}`;
+  const discard = `discard the history for good with \`${compaction}\`${then}`;
+  const commands = [compaction, ...after];
+  // The count says nothing of sizes: a few old revisions may be large.
+  if (historyPercent < LITTLE_HISTORY_PERCENT) {
+    const little = `only ${historyPercent} % of the stored revisions are history`;
+    return { action: `${rest}; ${little}, but if those are large, ${discard}`, commands };
+  }
   // Name the mode too: in the chart's extraArgs, a retention alone selects periodic mode.
   const change = compactsForSpace
     ? "set --auto-compaction-mode=space with a lower --auto-compaction-retention"
@@ -63,12 +75,7 @@ export function freeSpace(
     compactsForSpace === undefined
       ? ""
       : `; so that history does not fill it again, ${change}${flagsAt(place)}`;
-  return {
-    action:
-      `discard the history with \`${compaction}\`${then}; if that frees too little, ${rest}` +
-      lasting,
-    commands: [compaction, ...after],
-  };
+  return { action: `${discard}; if that frees too little, ${rest}${lasting}`, commands };
 }
 
 export const list = (names: readonly string[]): string => names.toSorted().join(", ");

@@ -141,6 +141,15 @@ test("openStore: discards a checkpoint that lists a missing record", async () =>
   assert.match(String(lines[0]?.["no-checkpoint-because"]), /implies 2 records/);
 });
 
+test("MvccStore.historyCount: counts older versions and deletes, but no current value", async () => {
+  const store = await open(await storageWith((first) => put(first, "a", "b", "c")));
+  assert.equal(store.historyCount, 0);
+  put(store, "a");
+  assert.equal(store.historyCount, 1);
+  remove(store, "b");
+  assert.equal(store.historyCount, 3);
+});
+
 test("MvccStore.get: throws LostRecord with the revision if an indexed record is missing", async () => {
   const storage = await storageWith((store) => put(store, "a"));
   const backend = new MemoryBackend({ storage });

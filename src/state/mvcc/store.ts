@@ -114,6 +114,10 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     };
   }
 
+  get historyCount(): number {
+    return this.index.oldRevisions + this.index.keys - this.index.liveKeys;
+  }
+
   get compactRevision(): number {
     return this.compaction.revision;
   }

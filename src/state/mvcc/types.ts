@@ -241,6 +241,8 @@ export interface Store extends Prefetching {
   readonly compactRevision: number;
   /** Keys that are not deleted at the current revision. */
   readonly keyCount: number;
+  /** The revisions of keys that are not a current value: older versions, and deletes. */
+  readonly historyCount: number;
   /** Reads one key, or counts a range. To read many keys, use `openRange` or `locate`. */
   range(query: RangeQuery): RangeOutcome;
   /**

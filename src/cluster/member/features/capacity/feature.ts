@@ -36,9 +36,7 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
       return disks.isDiskOnlyCause;
     },
     get history() {
-      const { currentRevision: revision, compactRevision } = state.current.store;
-      const compactsForSpace = core.settings.retention.mode === "space";
-      return { revision, isCompacted: compactRevision >= revision, compactsForSpace };
+      return historyOf(core);
     },
   };
   const prefixes = new PrefixSizes({ ...core, maintenancePacer: recovered.maintenancePacer });
@@ -84,5 +82,20 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
     close: () => prefixes.close(),
     findings: { shownTo: "user", list: (isRoot) => capacityFindings(facts(isRoot)) },
     metrics: undefined,
+  };
+}
+
+function historyOf({ state, settings }: Core): Required<CompactionFacts> {
+  const {
+    currentRevision: revision,
+    compactRevision,
+    keyCount,
+    historyCount,
+  } = state.current.store;
+  return {
+    revision,
+    isCompacted: compactRevision >= revision,
+    historyPercent: Math.ceil((100 * historyCount) / (historyCount + keyCount || 1)),
+    compactsForSpace: settings.retention.mode === "space",
   };
 }

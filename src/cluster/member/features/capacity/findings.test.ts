@@ -48,6 +48,17 @@ test("capacity: the quota fills in space mode → the advice for a lower retenti
   assert.match(found?.action ?? "", /mode=space with a lower --auto-compaction-retention/);
 });
 
+test("capacity: current values fill the quota → the advice begins with a delete, not a compaction", () => {
+  const actionAt = (historyPercent: number) => {
+    const history = { revision: 5, historyPercent, compactsForSpace: true };
+    const store = { ...STORE, inUse: 5_000 };
+    return findingsWith({ hasNoSpace: true, history, store })[0]?.action ?? "";
+  };
+  assert.match(actionAt(2), /^delete keys .* raise --quota-backend-bytes; only 2 % /);
+  assert.doesNotMatch(actionAt(2), /retention/);
+  assert.match(actionAt(10), /^discard the history for good/);
+});
+
 test("capacity: NOSPACE for this member's disk alone → a nearly used quota is not given as a cause", () => {
   const full = { hasNoSpace: true, isDiskOnlyCause: true, isDiskLow: true };
   assert.deepEqual(codesWith({ ...full, store: { ...STORE, inUse: 4_900 } }), ["disk-full"]);
