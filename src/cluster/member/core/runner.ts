@@ -102,6 +102,7 @@ export class Runner {
       failed: (error) => stateRepair.repairOrFail(error),
     });
     state.onReplaced((replacement) => this.#storeReplaced(replacement));
+    proposer.barrier = this.#core.barrier;
     proposer.onQuotaExceeded = (costBytes) => alarms.noSpace(costBytes);
     stateRepair.onResync = (id) => snapshots.resync(id);
     stateRepair.onResumed = () => loop.storeCaughtUp();

@@ -13,6 +13,7 @@ import {
   readRaftRequestHeader,
 } from "#wire";
 import { FORWARDED_BYTES_MAX, PROPOSALS_MAX, QUEUED_BYTES_MAX } from "../common/limits.ts";
+import type { Waiter } from "../common/types.ts";
 import { Proposals } from "./proposals.ts";
 import { Proposer } from "./proposer.ts";
 import { BackendQuota } from "../store/backend-quota.ts";
@@ -33,7 +34,8 @@ function setUp() {
     0,
   );
   quota.admits = () => !world.isFull;
-  const current = { quota, hasLeaseCapacity: true };
+  const alarmSet = { isCapped: false, isCorrupt: false };
+  const current = { alarmSet, quota, hasLeaseCapacity: true };
   const proposer = new Proposer({
     id: ID,
     wallMs: WALL_MS,
@@ -114,6 +116,24 @@ test("Proposer: over quota, refuses only writes that need space and raises the a
   assert.deepEqual(answers, ["NoSpace"]);
   assert.equal(world.alarms, 1);
   assert.equal(proposals.size, 1);
+});
+
+// Regression: refused puts went through the WAL, until every disk was full and all members exited.
+test("Proposer: under NOSPACE, proposes a put only if catching up clears the alarm", () => {
+  const { time, answers, proposals, proposer, propose, put, current } = setUp();
+  const reads: Waiter<void>[] = [];
+  proposer.barrier = { readIndex: (waiter) => void reads.push(waiter) };
+  current.alarmSet.isCapped = true;
+  for (let count = 0; count < 3; count += 1) put(10);
+  reads[0].done();
+  reads[1].refused(errors.Timeout);
+  time.turn();
+  assert.deepEqual([answers, proposals.size], [["NoSpace", "Timeout"], 0]);
+  propose();
+  assert.equal(proposals.size, 1, "a revoke needs no space");
+  current.alarmSet.isCapped = false;
+  reads[2].done();
+  assert.equal(proposals.size, 2);
 });
 
 test("Proposer: refuses a request that is too large (FR-03)", () => {

@@ -22,6 +22,8 @@ import {
 import type { ChangeObserver } from "../common/change-observer.ts";
 import type { Lifecycle } from "../common/lifecycle.ts";
 import type { Driver } from "./driver.ts";
+import type { Proposal } from "./proposals.ts";
+import type { ReadBarrier } from "./read-barrier.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 import type { Waiter } from "../common/types.ts";
 
@@ -33,7 +35,7 @@ export interface ProposerOptions {
    */
   readonly wallMs: number;
   readonly requestBytesMax: number;
-  readonly state: CurrentState<"quota" | "hasLeaseCapacity">;
+  readonly state: CurrentState<"alarmSet" | "quota" | "hasLeaseCapacity">;
   readonly hasClusterVersion: () => boolean;
   readonly driver: Pick<Driver, "proposals" | "wake" | "wakeFor">;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
@@ -65,6 +67,8 @@ const TOO_MANY_LEASES = new EtcdError(
  */
 const OVERDRAWN_SHARE = 1.25;
 
+type NewProposal = Proposal & { readonly waiter: Waiter<ApplyResponse> };
+
 export class Proposer {
   readonly #options: ProposerOptions;
   readonly #memberPrefix: number;
@@ -79,6 +83,7 @@ export class Proposer {
   /** Whether automatic compaction is about to free space, so that writes may overdraw the quota. */
   mayFreeSpace: (() => boolean) | undefined;
   memoryLimit: MemoryLimit | undefined;
+  barrier: Pick<ReadBarrier, "readIndex"> | undefined;
   /**
    * Whether this member is a replica. A replica must store whatever the voters accept, so it does
    * not enforce its own quota.
@@ -120,7 +125,7 @@ export class Proposer {
     isLeaders: boolean,
     requester?: Requester,
   ): void {
-    const { state, driver, lifecycle, requestBytesMax } = this.#options;
+    const { state, lifecycle, requestBytesMax } = this.#options;
     const nowMs = this.#options.clock.monotonicMs();
     if (lifecycle.isStopped) return this.#refuse(waiter, errors.Stopped);
     const cost = costOfOperation(operation);
@@ -151,11 +156,6 @@ export class Proposer {
     };
     const data = marshalRaftRequest(request);
     if (data.length > requestBytesMax) return this.#refuse(waiter, errors.RequestTooLarge);
-    const { proposals } = driver;
-    if (proposals.isFull && !proposals.shedHeaviest("clients")) {
-      return this.#refuse(waiter, errors.TooManyRequests);
-    }
-    this.observer?.proposed(request.header.sequence, peer);
     const proposal = {
       data,
       request,
@@ -166,7 +166,38 @@ export class Proposer {
       isBound: false,
       requester,
     };
-    if (!this.#options.hasClusterVersion() && mayChangeData(operation)) {
+    if (cost > 0 && this.#isCapped) this.#queueUnlessCapped(proposal, peer, awaitsSpace);
+    else this.#queue(proposal, peer, awaitsSpace);
+  }
+
+  /** Whether applying a write would fail with NoSpace. CORRUPT takes precedence there. */
+  get #isCapped(): boolean {
+    const { alarmSet } = this.#options.state.current;
+    return alarmSet.isCapped && !alarmSet.isCorrupt;
+  }
+
+  /**
+   * Keeps a write that NOSPACE refuses out of the WAL, where it could fill a disk.
+   * It catches up first, because the alarm may have been cleared through another member.
+   */
+  #queueUnlessCapped(proposal: NewProposal, peer: Caller["peer"], awaitsSpace: boolean): void {
+    const { waiter, requester } = proposal;
+    const refused = (error: EtcdError): void => this.#refuse(waiter, error);
+    const done = (): void =>
+      this.#isCapped ? refused(errors.NoSpace) : this.#queue(proposal, peer, awaitsSpace);
+    if (this.barrier === undefined) done();
+    else this.barrier.readIndex({ done, refused }, false, requester);
+  }
+
+  #queue(proposal: NewProposal, peer: Caller["peer"], awaitsSpace: boolean): void {
+    const { request, waiter, isLeaders } = proposal;
+    const { driver } = this.#options;
+    const { proposals } = driver;
+    if (proposals.isFull && !proposals.shedHeaviest("clients")) {
+      return this.#refuse(waiter, errors.TooManyRequests);
+    }
+    this.observer?.proposed(request.header.sequence, peer);
+    if (!this.#options.hasClusterVersion() && mayChangeData(request.operation)) {
       return proposals.hold(proposal);
     }
     this.#isSpaceAwaited ||= awaitsSpace;
