@@ -114,7 +114,7 @@ export const ALARM_STATES = {
    */
   "disk-full": related(
     { explains: ["disk-use"] },
-    ({ place, isReplica }: Facts<{ isReplica?: true }>) =>
+    ({ place, isReplica, refusesPuts }: Facts<{ isReplica?: true; refusesPuts?: boolean }>) =>
       isReplica
         ? error(
             "its disk is nearly full",
@@ -123,7 +123,9 @@ export const ALARM_STATES = {
           )
         : error(
             "alarm NOSPACE: its disk is nearly full",
-            "puts are refused unless a quorum of the others has space",
+            refusesPuts
+              ? PUTS_REFUSED
+              : "puts still work, but this member stops if the disk fills up",
             `${enlargeDisk(place)}, and the alarm clears`,
           ),
   ),

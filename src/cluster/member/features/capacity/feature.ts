@@ -48,6 +48,7 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
       place: owner.place,
       history: service.history,
       hasNoSpace: alarms.hasNoSpace,
+      refusesPuts: state.current.alarmSet.isCapped,
       isManual: alarms.isManual(core.id),
       prefixes: isRoot ? prefixes.largest : undefined,
       isDiskOnlyCause: disks.isDiskOnlyCause,

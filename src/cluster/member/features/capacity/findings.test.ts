@@ -10,6 +10,7 @@ function findingsWith(changes: Partial<CapacityFacts>) {
   return capacityFindings({
     ...{ name: "m1", place: undefined, history: { revision: 5 }, store: STORE, disk: DISK },
     ...{ memory: MEMORY, hasNoSpace: false, isDiskLow: false, slowSyncSeconds: undefined },
+    refusesPuts: false,
     ...changes,
   });
 }
@@ -64,6 +65,14 @@ test("capacity: NOSPACE for this member's disk alone → a nearly used quota is 
   assert.deepEqual(codesWith({ ...full, store: { ...STORE, inUse: 4_900 } }), ["disk-full"]);
   const memory = { ...MEMORY, stateShare: 0.9 };
   assert.deepEqual(codesWith({ ...full, memory }), ["key-index-nearly-full", "disk-full"]);
+});
+
+test("capacity: NOSPACE for the disk → the risk says whether puts are refused", () => {
+  for (const isDiskOnlyCause of [true, false]) {
+    const full = { hasNoSpace: true, isDiskLow: true, isDiskOnlyCause };
+    assert.match(findingsWith(full)[0]?.risk ?? "", /^puts still work/);
+    assert.match(findingsWith({ ...full, refusesPuts: true })[0]?.risk ?? "", /^puts are refused/);
+  }
 });
 
 test("capacity: NOSPACE although no limit is reached → commands that end it", () => {

@@ -29,6 +29,8 @@ export interface CapacityFacts {
   readonly hasNoSpace: boolean;
   /** Whether an operator raised it. */
   readonly isManual?: boolean;
+  /** Whether any member's NOSPACE alarm stops puts in the whole cluster. */
+  readonly refusesPuts: boolean;
   /** The largest key prefixes, if they are known and the reader may see keys. */
   readonly prefixes?: readonly PrefixSize[] | undefined;
   /** Whether free disk space is all that the alarm needs to clear. */
@@ -86,7 +88,7 @@ function spaceFindings(facts: CapacityFacts): Finding[] {
  * or what raised it.
  */
 function causesOfNoSpace(facts: CapacityFacts): Finding[] {
-  const { name, place, history, store, isDiskLow, memory } = facts;
+  const { name, place, history, store, isDiskLow, memory, refusesPuts } = facts;
   const prefixes = facts.prefixes?.map(({ prefix, bytes }) => ({
     prefix: quote(bytesFromLatin1(prefix)),
     size: humanBytes(bytes),
@@ -97,7 +99,7 @@ function causesOfNoSpace(facts: CapacityFacts): Finding[] {
   const found = [
     ...((memory?.stateShare ?? 0) > NEARLY_USED_SHARE ? [diagnose("key-index-full", about)] : []),
     ...(share >= NEARLY_USED_SHARE ? [diagnose("quota-exceeded", about)] : []),
-    ...(isDiskLow ? [diagnose("disk-full", { name, place })] : []),
+    ...(isDiskLow ? [diagnose("disk-full", { name, place, refusesPuts })] : []),
   ];
   if (found.length > 0) return found;
   if (facts.isManual === true) return [diagnose("nospace-raised-by-hand", { name })];
@@ -105,7 +107,7 @@ function causesOfNoSpace(facts: CapacityFacts): Finding[] {
 }
 
 function nearLimits(facts: CapacityFacts): Finding[] {
-  const { name, place, history, store, disk, memory, isReplica, isDiskLow } = facts;
+  const { name, place, history, store, disk, memory, isReplica, isDiskLow, refusesPuts } = facts;
   const found: Finding[] = [];
   if (memory !== undefined && memory.stateShare > NEARLY_USED_SHARE) {
     const percent = percentOf(memory.stateShare);
@@ -115,7 +117,7 @@ function nearLimits(facts: CapacityFacts): Finding[] {
   if (isReplica === true && isDiskLow) {
     found.push(diagnose("disk-full", { name, place, isReplica }));
   } else if (facts.hasNoSpace) {
-    found.push(diagnose("disk-full", { name, place }));
+    found.push(diagnose("disk-full", { name, place, refusesPuts }));
   } else if (disk !== undefined && disk.freeBytes < neededBytes) {
     const sizes = { free: humanBytes(disk.freeBytes), needed: humanBytes(neededBytes) };
     found.push(diagnose("disk-nearly-full", { name, place, ...sizes }));
