@@ -81,7 +81,8 @@ export class Aftermath extends MixedCluster {
       for (const { node } of hosts) await cluster.settled(restore([node], snapshot));
       this.acknowledged = [];
       for (const host of hosts) host.start();
-      await cluster.run(NOTICE_MS);
+      // An agent's --join can take longer than NOTICE_MS to resolve, and it sees nobody until then.
+      await cluster.run(3 * NOTICE_MS);
       const serving = hosts.filter((host) => !isStopped(host));
       assert.equal(serving.length, 1, "the restored hosts have one writer");
       return serving;
