@@ -250,8 +250,7 @@ async function checkFile(
     if (hasChecksum) return;
     throw new DataDirectoryError(
       "snapshot missing hash but --skip-hash-check=false\n" +
-        "If the file is a copy of member/snap/db, restore it with " +
-        "`holdfast utl snapshot restore --skip-hash-check`.",
+        "If the file is a copy of member/snap/db, add --skip-hash-check to this command.",
     );
   } catch (error) {
     if (error instanceof SnapshotCorrupt && error.wanted.length === 2 * CHECKSUM_BYTES) {
