@@ -1,6 +1,6 @@
 /** `holdfast disaster restore` takes a whole cluster back, from one host and with one question. */
 import assert from "node:assert/strict";
-import { globSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, writeFileSync } from "node:fs";
 import { poll, temporaryDirectory } from "../../support/harness/process.ts";
 import { Shell } from "../../support/harness/shell.ts";
 import type { Host } from "../fleet/harness.ts";
@@ -47,6 +47,9 @@ inBothModes(
     assert.equal(output.match(/Type "yes"/g).length, 1);
     await scene.whole(["/common"]);
     assert.deepEqual(scene.aside(), ["h2", "h3"]);
+    // Without this file, a copy of the directory would be taken for the member.
+    for (const { directory } of scene.hosts)
+      assert.ok(existsSync(`${directory}/member/address.json`));
   },
 );
 

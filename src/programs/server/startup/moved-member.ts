@@ -82,12 +82,18 @@ export async function checkAddress(
   }
   return ({ core }) => {
     const movedAtIndex = isUnconfirmed ? core.storage.lastIndex() : last?.movedAtIndex;
-    const written =
-      last?.peerUrls.join() === peerUrls.join()
-        ? undefined
-        : writeAddress(hostDisk, paths, { peerUrls, movedAtIndex }).catch((error: unknown) =>
-            logger.warn("cannot record this member's address", { error: errorText(error) }),
-          );
+    const record = async (): Promise<void> => {
+      // Read it again, because a rejoin has moved the file aside with the old data.
+      const kept = await readAddress(hostDisk, paths);
+      if (kept?.peerUrls.join() === peerUrls.join()) return;
+      await writeAddress(hostDisk, paths, {
+        peerUrls,
+        movedAtIndex: isUnconfirmed ? movedAtIndex : kept?.movedAtIndex,
+      });
+    };
+    const written = record().catch((error: unknown) =>
+      logger.warn("cannot record this member's address", { error: errorText(error) }),
+    );
     const close = { stage: "member", run: () => written } as const;
     return { service: { movedAtIndex }, close, findings: undefined, metrics: undefined };
   };
