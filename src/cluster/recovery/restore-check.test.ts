@@ -29,6 +29,11 @@ test("restoreText: the file comes from etcd, and has no lineage → the loss is 
   assert.match(restoreText([imported], [], restored), /with an unknown number of writes/);
 });
 
+test("restoreText: the state comes from another cluster → a warning, which the cluster's own backup does not get", () => {
+  assert.match(restoreText([A], [], lineageOf("z:3")), /^WARNING: it shares no known write/);
+  assert.doesNotMatch(restoreText([A], [], EARLY), /WARNING/);
+});
+
 test("checkRestore: it replaces the host's cluster, and not an unrelated one that --join leads to", () => {
   const members = [{ ...A.member.members[0], peerUrls: urlsOf("x") }];
   const other = { ...voter("x", lineageOf("z:3"), { members }), cluster: { id: "f" } };

@@ -2,7 +2,7 @@
  * The plan and the question of `holdfast disaster restore`, which replaces the data of a whole
  * cluster from one of its hosts. Pure.
  */
-import { type Lineage, writesLost } from "#lineage";
+import { knowsPartOf, type Lineage, writesLost } from "#lineage";
 import { writesText } from "#runbook";
 import { type DisasterCheck, uncomparedIn } from "./disaster-check.ts";
 import { type BackupSide, clustersOf, highestRevision, silentLines } from "./disaster-sides.ts";
@@ -87,7 +87,11 @@ export function restoreText(
       ),
   ];
   if (lines.length === 0) return "No host that responds has any data.\n";
+  const isForeign = (self.lineage?.spans.length ?? 0) > 0 && !knowsPartOf(self.lineage, restored);
   return [
+    ...(isForeign
+      ? ["WARNING: it shares no known write with this cluster, and may be another's."]
+      : []),
     "The restore discards these writes, and any that clients make until it is done:",
     ...lines,
     "Every host moves its data aside and joins the restored cluster. Restart the clients then.",

@@ -8,8 +8,9 @@
 import { randomBytes } from "node:crypto";
 import { lstatSync, readdirSync, rmSync } from "node:fs";
 import { constants, devNull } from "node:os";
+import { readAuthMode } from "#auth";
 import { openStoreReadOnly } from "#backend";
-import { humanBytes } from "#base";
+import { closing, humanBytes } from "#base";
 import type { CliOutput, Flags } from "#cli";
 import { entryAt, entryName, inspectStoredWrites, pathsOf } from "#datadir";
 import { hostDisk } from "#host";
@@ -33,7 +34,7 @@ export type RestoreDraft = (
     readonly peerUrls: readonly string[];
   },
   flags: Flags,
-) => Promise<{ newestRevision: number; notes: string[] }>;
+) => Promise<{ revision: number; keys: number; newestRevision: number; notes: string[] }>;
 
 interface Restore {
   readonly flags: Flags;
@@ -93,7 +94,7 @@ export async function restoreThroughAgent(
     };
     await checkSpace();
     const checking = setInterval(() => void checkSpace(), SPACE_CHECK_MS);
-    const { newestRevision, notes } = await restoreDraft(
+    const { revision, keys, newestRevision, notes } = await restoreDraft(
       { ...source, from, directory: draft, name, peerUrls },
       flags,
     ).finally(() => clearInterval(checking));
@@ -103,7 +104,17 @@ export async function restoreThroughAgent(
     );
     const check = await askAgent(directory, "restore");
     const site = siteIn(check);
-    const state = [`The restored state is that of revision ${logged?.revision}.`, ...notes];
+    const isOpen = await closing(
+      openStoreReadOnly(pathsOf(draft).store, "structure"),
+      async (store) => readAuthMode(store) === "off",
+    );
+    const state = [
+      `The restored state has ${keys} ${keys === 1 ? "key" : "keys"}, at revision ${revision}.`,
+      ...notes,
+      isOpen
+        ? "In it, authentication is OFF, so clients need no login."
+        : "In it, authentication is on, with the users and passwords of that time.",
+    ];
     const loss = restoreText(site.hosts, site.backups, logged);
     const text = `${state.join("\n")}\n${loss}${check?.text}`;
     return await confirm(directory, { ...check, text }, asking, UNCHANGED, [id, newestRevision]);

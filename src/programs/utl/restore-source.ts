@@ -101,7 +101,7 @@ interface Draft {
 export async function restoreDraft(
   { from, directory, name, peerUrls, ...given }: Draft,
   flags: Flags,
-): Promise<{ newestRevision: number; notes: string[] }> {
+): Promise<RestoredMember & { newestRevision: number; notes: string[] }> {
   const target = readTargetIn(flags);
   const member = {
     ...{ name, members: [{ name, peerUrls }], dataDirectory: directory, walDirectory: undefined },
@@ -117,13 +117,14 @@ export async function restoreDraft(
           "need scheduled backups",
       );
     }
-    return { newestRevision: (await restoreFile(from, member, 0)).revision, notes: [] };
+    const restored = await restoreFile(from, member, 0);
+    return { ...restored, newestRevision: restored.revision, notes: [] };
   }
   await checkBackupLocation(from);
   const access = readBackupAccess(flags, given);
   access.allowsInstanceMetadata ||= given.allowsInstanceMetadata;
   const found = { newestRevision: 0, notes: [] as string[] };
-  await restoreLocation({ location: from, target }, access, member, {
+  const restored = await restoreLocation({ location: from, target }, access, member, {
     revisionBump: 0,
     onState: () => undefined,
     onPlan: ({ snapshot, segments, lost, shortfall, newestRevision }) => {
@@ -133,5 +134,5 @@ export async function restoreDraft(
       found.notes = [`It was backed up at ${time}.`, ...warnings];
     },
   });
-  return found;
+  return { ...restored, ...found };
 }

@@ -29,7 +29,7 @@ inBothModes(
       [
         `--from ${file}`,
         "no",
-        /revision 2\.[^]* h3 is at revision 3, with 1 write that the restored/,
+        /1 key, at revision 2\.\n.* OFF[^]* h3 is at revision 3, with 1 write that the restored/,
       ],
     ]) {
       const { code, output } = await restore(h1, flags, answer);
