@@ -72,7 +72,16 @@ function simulatorJobs(seed: number): Job[] {
     sim(8, "--minutes=0.3", "--smaller=0"),
     sim(2, "--minutes=0.25", "--patterns", "--smaller=0"),
     sim(3, "--disk-loss"),
-    ...["faults", "hardware", "forks", "disaster", "mistakes", "mishaps", "incidents"].map(fleet),
+    ...[
+      "faults",
+      "hardware",
+      "forks",
+      "disaster",
+      "mistakes",
+      "aftermath",
+      "mishaps",
+      "incidents",
+    ].map(fleet),
     // These read SEED.
     testJob("test/simulated/subnet/scenarios.sim.test.ts"),
     testJob("test/simulated/guard/simulation.test.ts"),

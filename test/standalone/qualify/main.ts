@@ -149,12 +149,14 @@ const SIMULATED_STAGES: readonly Stage[] = [
     command: `test/simulated/sim/main.ts --disk-loss --seed ${seed} --runs ${runs} --quiet`,
     ...SIMULATION,
   },
-  ...["faults", "hardware", "forks", "mistakes", "mishaps", "disaster"].map((kind) => ({
-    name: kind === "faults" ? "fleet" : `fleet-${kind}`,
-    command: `test/simulated/fleet/sim-main.ts ${seed} ${runs} ${kind}`,
-    summary: /^seed /,
-    failure: /^seed /,
-  })),
+  ...["faults", "hardware", "forks", "mistakes", "aftermath", "mishaps", "disaster"].map(
+    (kind) => ({
+      name: kind === "faults" ? "fleet" : `fleet-${kind}`,
+      command: `test/simulated/fleet/sim-main.ts ${seed} ${runs} ${kind}`,
+      summary: /^seed /,
+      failure: /^seed /,
+    }),
+  ),
   {
     name: "fuzz",
     command: `test/standalone/fuzz/main.ts --minutes ${10 * scale}`,
