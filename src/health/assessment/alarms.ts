@@ -25,9 +25,15 @@ export function alarmFindings(clusterReport: ClusterReport, rows: readonly Membe
     if (alarm === "NOSPACE") {
       if (report !== undefined && report.isPartial !== true) return [];
       // All members have the same data, so use a peer's quota usage if this member is down.
-      const share = row.quotaShare ?? rows.find((one) => one.quotaShare)?.quotaShare ?? 0;
+      const known =
+        report ?? clusterReport.members.find((one) => one.report?.member?.status)?.report;
+      const inUse = row.quotaShare ?? rows.find((one) => one.quotaShare)?.quotaShare ?? 0;
+      // etcd's quota counts its whole file, which only a defragmentation shrinks.
+      const needsDefrag = known?.isPartial === true;
+      const { dbBytes = 0, quotaBytes = 0 } = known?.member?.status ?? {};
+      const share = Math.max(inUse, needsDefrag && quotaBytes > 0 ? dbBytes / quotaBytes : 0);
       const least = report === undefined ? USED_UP_SHARE : NEARLY_USED_SHARE;
-      if (share >= least) return diagnose("quota-exceeded", { name, ...about });
+      if (share >= least) return diagnose("quota-exceeded", { name, ...about, needsDefrag });
     } else if (report?.faults.some(({ member }) => member !== undefined)) return [];
     if (alarm === "CORRUPT") return diagnose("corrupt-member", { name });
     if (alarm !== "TIME_TRAVEL") return diagnose("alarm-unexplained", { name, alarm });

@@ -21,14 +21,17 @@ const PUTS_REFUSED = "puts are refused, while reads and deletes work";
 type NoSpaceFacts = CompactionFacts & {
   /** Set if the member clears the alarm once there is space. etcd and 0.8.0 do not. */
   readonly clearsItself?: true | undefined;
+  /** Whether the quota counts the whole file, as etcd's does. */
+  readonly needsDefrag?: boolean;
   /** The key prefixes that take the most space, with their history. Shown only to root. */
   readonly prefixes?: readonly { readonly prefix: string; readonly size: string }[] | undefined;
 };
 
 function noSpace(cause: string, facts: Facts<NoSpaceFacts>, otherwise: string): RunbookRow {
-  const { clearsItself, prefixes = [] } = facts;
+  const { clearsItself, needsDefrag, prefixes = [] } = facts;
   const disarm = clearsItself ? [] : [DISARM_COMMAND];
-  const { action, commands } = freeSpace(facts, otherwise, ...disarm);
+  const defrag = needsDefrag ? ["holdfast ctl defrag --cluster"] : [];
+  const { action, commands } = freeSpace(facts, otherwise, ...defrag, ...disarm);
   const sizes = prefixes.map(({ prefix, size }) => `${prefix} ${size}`).join(", ");
   const largest = sizes && `; the largest prefixes, with their history: ${sizes}`;
   const end = clearsItself ? "; the alarm clears itself below 90 %" : "";

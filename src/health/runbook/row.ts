@@ -56,7 +56,7 @@ export function freeSpace(
   const then = after.map((command) => `, then \`${command}\``).join("");
   // Do not advise compacting again: a second compaction to the same revision fails.
   if (isCompacted === true) {
-    const first = after.map((command) => `\`${command}\`; if the alarm returns, `).join("");
+    const first = then && `${then.replace(", then ", "")}; if the alarm returns, `;
     return { action: `no history is left to discard: ${first}${rest}`, commands: after };
   }
   const compaction = `holdfast ctl compaction --physical ${revision}`;

@@ -157,7 +157,7 @@ test("health: NOSPACE with a quorum → the cluster is degraded, with advice", a
   assert.match(problems.join("\n"), /^b: alarm NOSPACE: the storage quota is used up.*compaction/);
 });
 
-test("health: NOSPACE at the quota → the commands compact to the current revision and disarm", async () => {
+test("health: NOSPACE at the quota → the commands compact, defragment etcd and disarm", async () => {
   const full = but("b", { inUseBytes: 1_000_000, isOld: true });
   const { findings } = JSON.parse(
     healthJson(await found(full, [{ memberId: 2n, alarm: "nospace" }])),
@@ -166,11 +166,22 @@ test("health: NOSPACE at the quota → the commands compact to the current revis
   assert.deepEqual(
     findings.map(({ state, commands }: Finding) => [state, commands]),
     [
-      ["quota-exceeded", [compaction, "holdfast ctl alarm disarm"]],
+      [
+        "quota-exceeded",
+        [compaction, "holdfast ctl defrag --cluster", "holdfast ctl alarm disarm"],
+      ],
       ["partly-checked", undefined],
       ["quota-nearly-used", [compaction]],
     ],
   );
+});
+
+test("health: etcd is compacted, but its file fills the quota → defragment, then disarm", async () => {
+  const metrics = "etcd_debugging_mvcc_compact_revision 5\n";
+  const fakes = ETCD.map((fake) => ({ ...fake, dbBytes: 1_100_000, metrics }));
+  const { findings } = await found(fakes, [{ memberId: 2n, alarm: "nospace" }]);
+  const { action = "" } = findings.find(({ state }) => state === "quota-exceeded") ?? {};
+  assert.match(action, /discard: `holdfast ctl defrag --cluster`, then `[a-z ]+ disarm`; if the/);
 });
 
 test("health: one client port can be reached → the whole cluster report, and no finding", async () => {
