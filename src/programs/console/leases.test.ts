@@ -3,14 +3,14 @@ import { test } from "node:test";
 import { readLeases } from "./leases.ts";
 import { RequestFields } from "./request.ts";
 
-/** The leases list only the key "jobs/a". Afterwards the store has `keys`, oldest first. */
-async function queuesOf(keys: Record<string, bigint>) {
+/** The leases list only the key `listed`. Afterwards the store has `keys`, oldest first. */
+async function queuesOf(keys: Record<string, bigint>, listed = "jobs/a") {
   const all = Object.entries(keys).map(([key, lease]) => {
     return { key: Buffer.from(key), value: Buffer.alloc(0), lease };
   });
   const lease = {
     leases: async () => ({ leases: [0xan] }),
-    timeToLive: async () => ({ keys: [Buffer.from("jobs/a")], ttlSeconds: 9 }),
+    timeToLive: async () => ({ keys: [Buffer.from(listed)], ttlSeconds: 9 }),
   };
   const get = async (key: Buffer, { prefix }) => ({
     header: { revision: 9 },
@@ -30,4 +30,9 @@ test("readLeases: the oldest key is no contender → the lock is blocked", async
     const queues = await queuesOf({ [first]: 0xbn, "jobs/a": 0xan });
     assert.deepEqual(queues, [{ first, isBlocked: true }]);
   }
+});
+
+test("readLeases: a key is named by its lease with leading zeros → it is a contender", async () => {
+  const first = "jobs/000000000000000a";
+  assert.deepEqual(await queuesOf({ [first]: 0xan }, first), [{ first, isBlocked: false }]);
 });

@@ -93,10 +93,19 @@ async function leasesOfReadableKeys(client: Client, userName: string | undefined
   return { ids: [...keys.keys()].sort(ascending), keys, omitted };
 }
 
-/** Locks and elections keep one key for each contender: <name>/<lease in hexadecimal>. */
+/**
+ * Locks and elections keep one key for each contender: <name>/<lease in hexadecimal>. Returns that
+ * name, if the key has one. Scripts write the lease as etcdctl prints it, with leading zeros.
+ */
+function queueNameOf(key: Key, lease: bigint): Key | undefined {
+  const slash = key.lastIndexOf("/");
+  const id = key.slice(slash + 1).replace(/^0+/, "");
+  return slash >= 0 && id === lease.toString(16) ? key.slice(0, slash) : undefined;
+}
+
 function contendersOf({ keys }: Found): Map<Key, Key[]> {
   const all = [...keys].flatMap(([id, own]) => {
-    return own.filter((key) => key.endsWith(`/${id.toString(16)}`));
+    return own.filter((key) => queueNameOf(key, id) !== undefined);
   });
   return Map.groupBy(all, (key) => key.slice(0, key.lastIndexOf("/")));
 }
@@ -119,7 +128,7 @@ async function readQueue(client: Client, name: Key, contenders: Key[]): Promise<
   const read = async (key: Key) =>
     (await client.kv.get(bytes(key), { revision: page.header.revision })).kvs;
   // The first key may be newer than `contenders`, so its own lease decides.
-  const held = (await read(first)).filter(({ lease }) => first === `${name}/${lease.toString(16)}`);
+  const held = (await read(first)).filter(({ lease }) => queueNameOf(first, lease) === name);
   const isBlocked = held.length === 0;
   return (isBlocked ? await read(contenders[0] as Key) : held).map(({ key, value }) => ({
     name,
