@@ -41,6 +41,13 @@ test("checkRestore: it replaces the host's cluster, and not an unrelated one tha
   assert.deepEqual([plan.replaces, plan.shown], [[CLUSTER], [LATE, LATE]]);
 });
 
+test("checkRestore: the host is cut off from a majority → a warning, and no choice against that majority", () => {
+  const alone = voter("a", LATE);
+  assert.deepEqual(checkRestore([alone], []).plan.replaces, []);
+  assert.match(restoreText([alone], [], EARLY), /may still be running behind a network/);
+  assert.deepEqual(checkRestore([alone, voter("b", LATE)], []).plan.replaces, [CLUSTER]);
+});
+
 test("checkRestore: on a standby, on a copy, or beside etcd → refused, with what to do", () => {
   const refusalOf = (...hosts) => checkRestore(hosts, []).refusal;
   assert.match(refusalOf(host("s", { cluster: CLUSTER }), A), /run this command on one of a$/);

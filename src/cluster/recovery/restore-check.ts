@@ -3,12 +3,18 @@
  * cluster from one of its hosts. Pure.
  */
 import { knowsPartOf, type Lineage, writesLost } from "#lineage";
+import { quorumSize } from "#quorum";
 import { writesText } from "#runbook";
-import { type DisasterCheck, uncomparedIn } from "./disaster-check.ts";
+import {
+  CUT_LINK_WARNING,
+  type DisasterCheck,
+  TAKEOVER_WARNING,
+  uncomparedIn,
+} from "./disaster-check.ts";
 import { type BackupSide, clustersOf, highestRevision, silentLines } from "./disaster-sides.ts";
 import type { HostFacts, Hosts } from "./facts.ts";
 import { areInStep, areRivals, storedWritesIn } from "./forks.ts";
-import { isSameCluster, isTakenForCopy, memberUrlsOf, namesOf } from "./hosts.ts";
+import { isSameCluster, isTakenForCopy, memberUrlsOf, namesOf, voterRows } from "./hosts.ts";
 
 /** The hosts that a restore on `self` replaces, including `self`. */
 function replacedHosts([self, ...others]: Hosts): HostFacts[] {
@@ -22,6 +28,14 @@ function writesOf(host: HostFacts, self: HostFacts): Lineage | undefined {
   return storedWritesIn(host.omitsLineage && areInStep(self, host) ? self : host).logged;
 }
 
+/** Whether a majority of the cluster of `self` may be running behind a partition. */
+function isMajoritySilent(hosts: Hosts): boolean {
+  const [{ cluster, member, stored }] = hosts;
+  if (cluster === undefined || member?.leader !== undefined) return false;
+  const urls = stored?.memberUrls ?? voterRows(member).flatMap((row) => row.peerUrls.slice(0, 1));
+  return urls.length === 0 || silentLines(urls, hosts).length >= quorumSize(urls.length);
+}
+
 export function checkRestore(hosts: Hosts, backups: readonly BackupSide[]): DisasterCheck {
   const refusal = refusalOf(hosts);
   if (refusal !== undefined) return { text: "", refusal };
@@ -30,7 +44,10 @@ export function checkRestore(hosts: Hosts, backups: readonly BackupSide[]): Disa
     ...replaced.flatMap((host) => writesOf(host, hosts[0]) ?? []),
     ...backups.flatMap(({ lineage }) => lineage ?? []),
   ];
-  const replaces = clustersOf([...replaced, ...(hosts[0].waitsFor ? [hosts[0].waitsFor] : [])]);
+  // A majority that the operator was not shown may be serving. It is no choice against that one.
+  const replaces = clustersOf(replaced).filter(
+    (one) => !(isSameCluster(one, hosts[0].cluster) && isMajoritySilent(hosts)),
+  );
   const revisionSeen = highestRevision(replaced, backups);
   const plan = { shown, replaces, revisionSeen, isCopy: false, isContested: true };
   return { text: "", plan: { kind: "restore", ...plan } };
@@ -95,6 +112,7 @@ export function restoreText(
     "The restore discards these writes, and any that clients make until it is done:",
     ...lines,
     "Every host moves its data aside and joins the restored cluster. Restart the clients then.",
+    ...(isMajoritySilent(hosts) ? [CUT_LINK_WARNING, TAKEOVER_WARNING] : []),
     "",
   ].join("\n");
 }
