@@ -27,6 +27,16 @@ test("restoreText: the file comes from etcd, and has no lineage → the loss is 
   const restored = { ...lineageOf(""), unnamedUpTo: 1 };
   const imported = voter("a", { ...LATE, unnamedUpTo: 3 });
   assert.match(restoreText([imported], [], restored), /with an unknown number of writes/);
+  assert.match(restoreText([A], [], restored), /a is at .* with an unknown number of writes/);
+});
+
+test("restoreText: an earlier restore has discarded the writes of a backup → they are not listed again", () => {
+  const backups = [{ name: "old", lineage: LATE, revision: 10 }];
+  assert.match(restoreText([A], backups, EARLY), /backups in old/);
+  assert.doesNotMatch(
+    restoreText([voter("a", chosenOver(EARLY, LATE))], backups, EARLY),
+    /backups/,
+  );
 });
 
 test("restoreText: the state comes from another cluster → a warning, which the cluster's own backup does not get", () => {

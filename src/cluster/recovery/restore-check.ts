@@ -2,7 +2,7 @@
  * The plan and the question of `holdfast disaster restore`, which replaces the data of a whole
  * cluster from one of its hosts. Pure.
  */
-import { knowsPartOf, type Lineage, writesLost } from "#lineage";
+import { coverage, knowsPartOf, type Lineage, writesLost } from "#lineage";
 import { quorumSize } from "#quorum";
 import { writesText } from "#runbook";
 import {
@@ -97,6 +97,8 @@ export function restoreText(
       ? []
       : [`  No member of cluster ${self.cluster.id} responds, so their writes are unknown.`]),
     ...backups
+      // An earlier restore or choice may have discarded a backup's writes already.
+      .filter(({ lineage }) => coverage(self.lineage, lineage) !== "discarded")
       .filter(({ lineage }) => writesLost(restored, lineage) !== 0)
       .map(
         ({ name, revision, lineage }) =>

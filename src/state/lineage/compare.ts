@@ -141,8 +141,9 @@ export function writesLost(
   const found = coverage(held, other);
   if (found === "holds") return 0;
   if (found === "unknown" || held === undefined || other === undefined) return undefined;
-  // Without a common span, `held` may also lack writes of `other` that are in no span.
-  return other.unnamedUpTo > 0 && !knowsPartOf(held, other) ? undefined : countLacking(held, other);
+  // Without a common span, writes that are in no span may be lost too, or be held after all.
+  const isCounted = knowsPartOf(held, other) || held.unnamedUpTo + other.unnamedUpTo === 0;
+  return isCounted ? countLacking(held, other) : undefined;
 }
 
 /** A member's data: the writes that it knows to be committed, and those of its whole log. */
