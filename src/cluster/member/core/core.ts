@@ -224,6 +224,7 @@ function openMembership(replication: Replication): Membership {
     snapshotIndex: recovered.snapshotIndex,
     confState: () => confStates.current,
     hasReplicas: () => replication.replicas.count > 0,
+    isDiskLow: (): boolean => repair.files.isDiskLow,
     matchOf: (id) =>
       raft.isLeader && network.connectedSinceMs(id) !== undefined
         ? raft.progressOf(id)?.match

@@ -18,6 +18,7 @@ interface World {
   match?: number | undefined;
   /** The first indexes of the WAL's segments, in a cluster with replicas. */
   segments?: number[];
+  isDiskLow?: boolean;
 }
 
 const SENT = { to: 2n, index: 100, sizeBytes: 1_000 };
@@ -26,9 +27,10 @@ function newWorld(settings: Partial<LogReleaserOptions["settings"]> = {}, from =
   const calls: string[] = [];
   const failures: Error[] = [];
   const time = new ManualTime();
-  const world: Pick<World, "fault" | "match" | "segments"> = { fault: undefined };
+  const world: Pick<World, "fault" | "match" | "segments" | "isDiskLow"> = { fault: undefined };
   const releaser = new LogReleaser({
     hasReplicas: () => world.segments !== undefined,
+    isDiskLow: () => world.isDiskLow === true,
     wal: {
       get segments() {
         return (world.segments ?? []).map((firstIndex) => ({ firstIndex }));
@@ -90,6 +92,26 @@ test("LogReleaser: an unreadable WAL gets a new segment, and the old ones are re
   releaser.durable({ index: 142, term: 2 });
   await releaser.idle();
   assert.deepEqual(calls, []);
+});
+
+test("LogReleaser: a nearly full disk keeps two segments, unless a snapshot is being sent", async () => {
+  const world = newWorld();
+  const { releaser, calls } = world;
+  const callsAt = async (index) => {
+    releaser.durable({ index, term: 2 });
+    await releaser.idle();
+    return calls.splice(0);
+  };
+  world.segments = [0, 20, 40, 60];
+  assert.deepEqual(await callsAt(30), []);
+  world.isDiskLow = true;
+  assert.deepEqual(await callsAt(39), [], "the store lacks entries of a segment that would go");
+  releaser.hold();
+  assert.deepEqual(await callsAt(61), []);
+  releaser.unhold(undefined);
+  assert.deepEqual(await callsAt(62), ["record 62 of term 2", "raft 40", "wal 40", "purge 2"]);
+  world.segments = [40, 60];
+  assert.deepEqual(await callsAt(63), []);
 });
 
 test("LogReleaser: compacts nothing while the log is shorter than snapshotCatchUpEntries", async () => {

@@ -9,6 +9,9 @@
  * A replica may be disconnected for a long time, and a snapshot may have to cross a slow link. So
  * in a cluster with replicas, a segment is released only when it is due to be purged. This costs no
  * extra disk space.
+ *
+ * On a disk that is nearly full, only the newest segments are kept, whatever the counts say. The
+ * counts know nothing of bytes, and no write would come to reach them once puts are refused.
  */
 import type { AppliedPoint } from "#backend";
 import { storePassMsMax, toError } from "#base";
@@ -34,6 +37,7 @@ export interface LogReleaserOptions {
   /** The last index that a connected follower has; undefined if there is no such follower. */
   readonly matchOf: (id: bigint) => number | undefined;
   readonly hasReplicas: () => boolean;
+  readonly isDiskLow: () => boolean;
   readonly settings: {
     readonly snapshotCount: number;
     readonly snapshotCatchUpEntries: number;
@@ -64,6 +68,8 @@ const HOLD_AFTER_SNAPSHOT_MS = 30_000;
 const STALLED_CHECKS_MAX = 4;
 /** How many WAL segments stay available to replicas if `walsMax` is 0 (never purge). */
 const REPLICA_SEGMENTS = 5;
+/** How many WAL segments stay on a nearly full disk: enough for a follower that lags a little. */
+const LOW_DISK_SEGMENTS = 2;
 
 /** A follower that received a snapshot, and for which the log is kept until it catches up. */
 interface Receiver {
@@ -112,6 +118,8 @@ export class LogReleaser {
     if (this.#unreadableBefore !== undefined && point.index >= this.#unreadableBefore) {
       return this.#run(this.#dropUnreadable(point));
     }
+    const firstKept = this.#firstKeptOnLowDisk();
+    if (firstKept <= point.index) return this.#run(this.#drop(point, firstKept, LOW_DISK_SEGMENTS));
     const { snapshotCount } = this.#options.settings;
     if (point.index - this.#snapshotIndex >= snapshotCount) this.#run(this.#record(point));
     else if (this.#isDue()) this.#run(this.#release());
@@ -185,6 +193,14 @@ export class LogReleaser {
     await this.#running;
   }
 
+  /** The first index to keep if segments must go to free disk space now, or else infinity. */
+  #firstKeptOnLowDisk(): number {
+    const { wal, settings, isDiskLow } = this.#options;
+    if (!isDiskLow() || this.isHeld || settings.walsMax === 0) return Infinity;
+    if (wal.segments.length <= LOW_DISK_SEGMENTS) return Infinity;
+    return wal.segments.at(-LOW_DISK_SEGMENTS)?.firstIndex ?? Infinity;
+  }
+
   #isDue(): boolean {
     return this.#unneededIndex() > this.#released;
   }
@@ -226,15 +242,20 @@ export class LogReleaser {
   }
 
   async #dropUnreadable(point: AppliedPoint): Promise<void> {
+    await this.#drop(point, point.index, 1);
+    this.#unreadableBefore = undefined;
+  }
+
+  /** Writes a snapshot record at `point`, releases the log up to `index`, and purges at once. */
+  async #drop(point: AppliedPoint, index: number, segmentsMax: number): Promise<void> {
     const { wal, storage, confState } = this.#options;
     await wal.saveSnapshot({ index: point.index, term: point.term, confState: confState() });
     this.#snapshotIndex = point.index;
-    this.#releasable = point.index;
-    this.#released = point.index;
-    storage?.release(point.index);
-    wal.release(point.index);
-    await wal.purge(1);
-    this.#unreadableBefore = undefined;
+    this.#released = Math.max(this.#released, index);
+    this.#releasable = Math.max(this.#releasable, index);
+    storage?.release(this.#released);
+    wal.release(this.#released);
+    await wal.purge(segmentsMax);
   }
 
   async #release(): Promise<void> {
