@@ -113,7 +113,8 @@ export function restoreText(
       : []),
     "The restore discards these writes, and any that clients make until it is done:",
     ...lines,
-    "Every host moves its data aside and joins the restored cluster. Restart the clients then.",
+    "Each host that responds moves its data aside and joins the restored cluster. Restart the " +
+      "clients then.",
     ...(isMajoritySilent(hosts) ? [CUT_LINK_WARNING, TAKEOVER_WARNING] : []),
     "",
   ].join("\n");
