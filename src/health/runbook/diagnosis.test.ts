@@ -106,3 +106,15 @@ test("diagnosis: backups with other writes → a copy is first told to leave the
   const facts = { name: "m1", own: "a-1", others: ["b-*"], reason: "missing-writes" } as const;
   assert.match(diagnose("backup-diverged", facts).action, /^if this cluster is a copy, give it a/);
 });
+
+test("diagnosis: a fork → no example keeps the side that serves if it has fewer writes", () => {
+  const at = { name: "m3", dataDirectory: "/d3" };
+  const actionWith = (writes) =>
+    diagnose("history-fork", {
+      name: "",
+      ours: { hosts: ["m3"], revision: 9, writes, serves: true, at },
+      theirs: { hosts: ["m1", "m2"], revision: 9, writes: 3, serves: false },
+    }).action;
+  assert.match(actionWith(3), /such as `holdfast disaster \/d3` on m3$/);
+  assert.match(actionWith(1), /of the side to keep$/);
+});

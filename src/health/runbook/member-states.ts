@@ -84,10 +84,11 @@ const CHOOSE = "run `holdfast disaster` on a host of the side to keep";
 const RECOVER =
   "start any stopped members; if they are lost, run `holdfast disaster` on a survivor";
 
-/** Gives the whole command for the side that serves, which is usually the one to keep. */
+/** Gives the whole command for the side that serves, unless the other side has more to lose. */
 function choiceText(...sides: ForkSide[]): string {
   const [kept, ...more] = sides.filter(({ serves }) => serves);
   if (kept?.at === undefined || more.length > 0) return CHOOSE;
+  if (sides.some(({ writes = 0 }) => writes > (kept.writes ?? Infinity))) return CHOOSE;
   const command = shellLine("holdfast", "disaster", kept.at.dataDirectory);
   return `${CHOOSE}, such as \`${command}\` on ${kept.at.name}`;
 }
