@@ -94,7 +94,7 @@ export async function restoreThroughAgent(
     };
     await checkSpace();
     const checking = setInterval(() => void checkSpace(), SPACE_CHECK_MS);
-    const { revision, keys, newestRevision, notes } = await restoreDraft(
+    const restored = await restoreDraft(
       { ...source, from, directory: draft, name, peerUrls },
       flags,
     ).finally(() => clearInterval(checking));
@@ -104,24 +104,32 @@ export async function restoreThroughAgent(
     );
     const check = await askAgent(directory, "restore");
     const site = siteIn(check);
-    const isOpen = await closing(
-      openStoreReadOnly(pathsOf(draft).store, "structure"),
-      async (store) => readAuthMode(store) === "off",
-    );
-    const state = [
-      `The restored state has ${keys} ${keys === 1 ? "key" : "keys"}, at revision ${revision}.`,
-      ...notes,
-      isOpen
-        ? "In it, authentication is OFF, so clients need no login."
-        : "In it, authentication is on, with the users and passwords of that time.",
-    ];
     const loss = restoreText(site.hosts, site.backups, logged);
-    const text = `${state.join("\n")}\n${loss}${check?.text}`;
+    const text = `${await stateText(draft, restored)}\n${loss}${check?.text}`;
+    const { newestRevision } = restored;
     return await confirm(directory, { ...check, text }, asking, UNCHANGED, [id, newestRevision]);
   } finally {
     for (const signal of SIGNALS) process.off(signal, interrupted);
     remove(draft);
   }
+}
+
+/** Describes what the cluster will hold after the restore. */
+async function stateText(
+  draft: string,
+  { keys, revision, notes }: Awaited<ReturnType<RestoreDraft>>,
+): Promise<string> {
+  const isOpen = await closing(
+    openStoreReadOnly(pathsOf(draft).store, "structure"),
+    async (store) => readAuthMode(store) === "off",
+  );
+  return [
+    `The restored state has ${keys} ${keys === 1 ? "key" : "keys"}, at revision ${revision}.`,
+    ...notes,
+    isOpen
+      ? "In it, authentication is OFF, so clients need no login."
+      : "In it, authentication is on, with the users and passwords of that time.",
+  ].join("\n");
 }
 
 function remove(draft: string): void {
