@@ -25,14 +25,14 @@ interface Resource {
   };
 }
 
-function template(chart: string, values: object, release = "shop") {
-  const args = ["template", release, chart, "--namespace=prod", "--values=-"];
+function template(chart: string, values: object, release = "shop", ...flags: string[]) {
+  const args = ["template", release, chart, "--namespace=prod", "--values=-", ...flags];
   return run("helm", args, { input: stringify(values) });
 }
 
 /** By "KIND NAME". */
-async function render(chart: string, values: object, release?: string) {
-  const { code, stdout, stderr } = await template(chart, values, release);
+async function render(chart: string, values: object, release?: string, ...flags: string[]) {
+  const { code, stdout, stderr } = await template(chart, values, release, ...flags);
   assert.equal(code, 0, stderr);
   const resources = parseAllDocuments(stdout).map((document) => document.toJS() as Resource);
   return new Map(resources.map((each) => [`${each.kind} ${each.metadata.name}`, each]));
@@ -186,10 +186,20 @@ describe("subchart", { skip }, () => {
     const released = releasedChart(PREVIOUS);
     // `helm upgrade --reuse-values` uses the old chart's defaults, without the new values.
     const defaults = parse(readFileSync(join(released, "values.yaml"), "utf8")) as object;
-    const comparable = async (chart: string, values: object): Promise<string> => {
-      const all = await render(chart, { ...values, image: { tag: "same" } });
+    const comparable = async (chart: string, values): Promise<string> => {
+      const all = await render(
+        chart,
+        { ...values, image: { tag: "same" } },
+        "shop",
+        "--is-upgrade",
+      );
       // Without TLS, a new host must be told that a plain peer port is meant.
-      return JSON.stringify([...all]).replace('"--listen-peer-urls=http://0.0.0.0:2380",', "");
+      const text = JSON.stringify([...all]).replace(
+        '"--listen-peer-urls=http://0.0.0.0:2380",',
+        "",
+      );
+      // A restore with no StatefulSet in sight begins a new cluster, which compacts for space.
+      return values.backup?.restore ? text.replace('"--auto-compaction-mode=space",', "") : text;
     };
     for (const values of [
       {},
