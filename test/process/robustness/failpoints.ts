@@ -113,7 +113,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   {
     name: "compactBeforeCommitBatch",
     file: COMPACTION,
-    before: "if (this.#isIndexDone) this.#index.dropped.release(recordsMax, this.#drop);",
+    before: "for (const key of this.#coldKeys.splice(0)) this.#delete(key);",
   },
   {
     name: "compactBeforeSetFinishedCompact",

@@ -126,8 +126,8 @@ export const STORE: readonly Mutant[] = [
       DELETION_DROPPED,
       {
         file: "src/state/mvcc/restore.ts",
-        search: "currentRevision: Math.max(1, restored.lastRevision, compaction.revision),",
-        replace: "currentRevision: Math.max(1, restored.lastRevision),",
+        search: "currentRevision = Math.max(1, restored.lastRevision, compaction.revision);",
+        replace: "currentRevision = Math.max(1, restored.lastRevision);",
       },
     ],
     trial: {
