@@ -48,8 +48,8 @@ for (const kind of ["hungDisk", "cutLeaderLink"] as const) {
 }
 
 test("sim: a member is repaired → its calls are forwarded", async () => {
-  // This fault does nothing before the first election has ended, and at some later moments.
-  const { observations } = (await run(fault("wrongValue", 2_200))).figures;
+  // This fault does nothing before the first election has ended, or if its entry writes no value.
+  const { observations } = (await run(fault("wrongValue", 2_600))).figures;
   assert.equal(observations.storesReplaced, 1);
   assert.ok(observations.forwardedCalls > 0);
 });
