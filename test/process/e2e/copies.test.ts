@@ -42,6 +42,9 @@ function hostOf(t: TestContext) {
   };
   const refusal = async (name: string, flags: string[] = []): Promise<string> => {
     const server = await serve(name, flags, false);
+    let hasExited = false;
+    void server.exited.then(() => (hasExited = true));
+    await poll("the member refuses to start", () => hasExited);
     assert.equal((await server.exited).code, 1);
     return server.log;
   };
