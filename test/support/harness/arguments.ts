@@ -10,16 +10,21 @@ export function misused(message: string, usage: string): never {
 }
 
 /** `--help` prints `usage` and exits with 0. An unknown flag exits with 2. */
-export function flagsOf<T extends Options>(options: T, usage: string) {
+export function argumentsOf<T extends Options>(options: T, usage: string, allowPositionals = true) {
   if (process.argv.slice(2).some((arg) => arg === "--help" || arg === "-h")) {
     console.log(usage);
     process.exit(0);
   }
   try {
-    return parseArgs<{ options: T }>({ options }).values;
+    return parseArgs<{ options: T; allowPositionals: boolean }>({ options, allowPositionals });
   } catch (error) {
     return misused((error as Error).message, usage);
   }
+}
+
+/** The same for a program that takes only flags. */
+export function flagsOf<T extends Options>(options: T, usage: string) {
+  return argumentsOf(options, usage, false).values;
 }
 
 export function positive(flag: string, text: string, usage: string): number {
