@@ -45,8 +45,6 @@ export type UpdateLoad = Pick<
 >;
 
 export class KubeUpdates {
-  /** Acknowledged writes. */
-  writes = 0;
   readonly #objects: KubeObjects;
   readonly #channels: readonly Channel[];
   readonly #pick: () => number;
@@ -57,7 +55,6 @@ export class KubeUpdates {
   /** The object that each client is writing, and the same as a set. */
   readonly #writing: number[] = [];
   readonly #busy = new Set<number>();
-  #run: RequestRun | undefined;
   #error: Error | undefined;
 
   private constructor(objects: KubeObjects, channels: readonly Channel[], pick: () => number) {
@@ -85,17 +82,12 @@ export class KubeUpdates {
     return updates;
   }
 
-  /** Every watch has delivered the events up to this revision. */
-  get watchedRevision(): number {
-    return Math.min(...this.#watches.map(({ revision }) => revision));
-  }
-
   /**
    * Resolves when all writes are acknowledged and their events have arrived. `gap` is how long the
    * events took after the last response. Rejects if a write fails or an event is wrong.
    */
   async run(load: UpdateLoad, serverPids: readonly number[]): Promise<Figures> {
-    this.#run = new RequestRun({
+    const run = new RequestRun({
       ...load,
       // Two writes of one object would conflict.
       clients: Math.min(load.clients, Math.ceil(this.#objects.count / 2)),
@@ -104,20 +96,11 @@ export class KubeUpdates {
       send: (client, caller) => this.#send(client, caller),
       accepts: (client, bytes, lo, hi) => this.#accepts(client, bytes, lo, hi),
     });
-    const figures = await this.#run.start();
+    const figures = await run.start();
     if (figures.failed !== 0) throw this.#error ?? new Error(`${figures.failed} updates failed`);
     const answeredMs = performance.now();
     await this.#until("deliver all events", () => this.#expected.size === 0);
     return { ...figures, gap: performance.now() - answeredMs };
-  }
-
-  /** Ends a timed run that has no warm-up. */
-  cutShort(): void {
-    this.#run?.cutShort();
-  }
-
-  close(): void {
-    for (const channel of this.#channels) channel.close();
   }
 
   #send(client: number, caller: CallHandler): void {
@@ -161,7 +144,6 @@ export class KubeUpdates {
     objects.revisions[index] = revision;
     (objects.versions[index] as number)++;
     objects.revision = Math.max(objects.revision, revision);
-    this.writes += 1;
     return true;
   }
 

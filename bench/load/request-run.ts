@@ -109,11 +109,6 @@ export class RequestRun {
     return this.#done;
   }
 
-  /** Ends the current phase of a timed run now. */
-  cutShort(): void {
-    if (!this.#isEnding()) this.#endPhase(performance.now());
-  }
-
   answered(client: Client, isGood: boolean, text: string): void {
     if (this.#phase === "over") return;
     const nowMs = performance.now();

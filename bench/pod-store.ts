@@ -1,26 +1,23 @@
-/** Grows a store of Kubernetes pods in steps, and measures phases of work at each size. */
+/** Grows a store of Kubernetes pods in steps, and measures an operator's tasks at each size. */
 import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { Prng } from "#base";
 import {
   decodeRangeResponse,
   emptyRangeRequest,
-  encodeCompactionRequest,
   encodeMessage,
   encodeRangeRequest,
   HashKVRequestSchema,
   marshal,
 } from "#wire";
 import { etcdBinaries } from "../test/support/harness/etcd-binaries.ts";
-import { type Figures, QUOTA_BYTES } from "./cases.ts";
+import { QUOTA_BYTES } from "./cases.ts";
 import { type BenchMember, ClusterHome, type MemberStatus, pause } from "./cluster-home.ts";
 import { evictFromPageCache, freeBytes, usedBytes } from "./disk.ts";
-import { callOnce, type Channel, KV_COMPACT, KV_RANGE } from "./load/channel.ts";
+import { callOnce, type Channel, KV_RANGE } from "./load/channel.ts";
 import { Http2Channel } from "./load/http2-channel.ts";
 import { KubeObjects } from "./load/kube-objects.ts";
-import { KubeUpdates } from "./load/kube-updates.ts";
 import { PauseProbe, type ProbeResult } from "./load/pause-probe.ts";
 import { ownCpuMicros } from "./load/request-run.ts";
 import { PodMaker } from "./pods.ts";
@@ -29,21 +26,15 @@ import { startTable, table } from "./report.ts";
 import { etcdProgram, type ServerProgram, urlOf } from "./targets.ts";
 
 export const POD_TARGETS = ["etcd", "holdfast", "compressed"] as const;
-export const POD_PHASES = ["restart", "scan", "updates", "compaction", "hash"] as const;
-/** What an operator waits for. */
-export const TASK_PHASES = ["start", "hash", "save", "restore", "defrag", "gets"] as const;
-type Phase = (typeof POD_PHASES)[number] | (typeof TASK_PHASES)[number];
+export const TASKS = ["start", "hash", "save", "restore", "defrag", "learner"] as const;
+type Task = (typeof TASKS)[number];
 type Target = (typeof POD_TARGETS)[number];
 
 export interface PodPlan {
   /** In ascending order. */
   readonly gigabytes: readonly number[];
   readonly targets: readonly Target[];
-  readonly phases: readonly Phase[];
-  /** The member keeps running between phases, and its files stay in the page cache. */
-  readonly isWarm: boolean;
-  readonly hasLearner: boolean;
-  readonly updates: number;
+  readonly tasks: readonly Task[];
   readonly holdfast: ServerProgram;
   readonly directory: string;
 }
@@ -63,9 +54,6 @@ const PUTS_PER_TXN = 16;
  * at most this many entries by default, then has entries of the size that a real cluster's has.
  */
 const SINGLE_PUTS = 15_000;
-const UPDATE_CLIENTS = 32;
-const UPDATES_PER_SECOND_IN_SCAN = 100;
-const GETS = 10;
 const POLL_MS = 100;
 const STATUS_ATTEMPTS = 100;
 const CATCH_UP_MS_MAX = 3_600_000;
@@ -73,7 +61,7 @@ const CATCH_UP_MS_MAX = 3_600_000;
 const HEAD = [
   "target    ",
   "GB  ",
-  "phase     ",
+  "task      ",
   "wall    ",
   "CPU     ",
   "longest pause",
@@ -119,7 +107,7 @@ export function podRefusal(plan: PodPlan): string | undefined {
 }
 
 /** Prints each row as soon as it is measured, and at the end the wall times side by side. */
-export async function measurePodCurves(plan: PodPlan): Promise<void> {
+export async function measureTasks(plan: PodPlan): Promise<void> {
   const programs: Record<Target, ServerProgram> = {
     etcd: etcdProgram(etcdBinaries("3.7").etcd),
     holdfast: plan.holdfast,
@@ -140,8 +128,8 @@ export async function measurePodCurves(plan: PodPlan): Promise<void> {
       for (const size of plan.gigabytes) {
         const printRow = (cells: readonly string[]): void => {
           print([target, `${size}`, ...cells]);
-          const [phase, wall = ""] = cells;
-          const name = `${size} GB, ${phase}`;
+          const [task, wall = ""] = cells;
+          const name = `${size} GB, ${task}`;
           walls.set(name, (walls.get(name) ?? plan.targets.map(() => "")).with(column, wall));
         };
         if (sizes.includes(size)) await store.measureAt(size * 1e9, printRow);
@@ -178,8 +166,8 @@ interface PodStoreParts {
   readonly tools: Tools;
 }
 
-function skipped(phase: string, why: string): string[] {
-  return [phase, ...HEAD.slice(3, -1).fill(""), `skipped: ${why}`];
+function skipped(task: string, why: string): string[] {
+  return [task, ...HEAD.slice(3, -1).fill(""), `skipped: ${why}`];
 }
 
 class PodStore {
@@ -190,9 +178,7 @@ class PodStore {
   readonly #maker: PodMaker;
   readonly #tools: Tools;
   readonly #pods: KubeObjects;
-  readonly #prng = new Prng(1);
   #dataBytes = 0;
-  #compactedRevision = 0;
   #print: (cells: readonly string[]) => void = () => {};
 
   constructor({ plan, home, probe, maker, tools }: PodStoreParts) {
@@ -206,25 +192,15 @@ class PodStore {
   }
 
   async measureAt(dataBytes: number, print: (cells: readonly string[]) => void): Promise<void> {
-    const { phases, hasLearner } = this.#plan;
+    const { tasks } = this.#plan;
     this.#print = print;
     await this.#load(dataBytes);
-    if (phases.includes("restart") || phases.includes("scan")) {
-      // Kill the member right after the load, when it has the most to recover.
-      await this.#member.kill();
-      const start = await this.#restart();
-      if (phases.includes("restart")) await this.#report("restart", start, "after kill -9");
-      if (phases.includes("scan")) await this.#scan(start);
-    }
-    if (phases.includes("start"))
+    if (tasks.includes("start"))
       await this.#report("start", await this.#restart(), "after SIGTERM");
-    if (phases.includes("updates")) await this.#update();
-    if (phases.includes("compaction")) await this.#compact();
-    if (phases.includes("hash")) await this.#hash();
-    if (phases.includes("save") || phases.includes("restore")) await this.#saveAndRestore();
-    if (phases.includes("defrag")) await this.#defragment();
-    if (phases.includes("gets")) await this.#get();
-    if (hasLearner) await this.#addLearner();
+    if (tasks.includes("hash")) await this.#hash();
+    if (tasks.includes("save") || tasks.includes("restore")) await this.#saveAndRestore();
+    if (tasks.includes("defrag")) await this.#defragment();
+    if (tasks.includes("learner")) await this.#addLearner();
   }
 
   async #load(dataBytes: number): Promise<void> {
@@ -242,109 +218,41 @@ class PodStore {
     await this.#report("load", costs, `${details}; generator ${generatorSpeed} per CPU second`);
   }
 
-  async #scan(start: Costs): Promise<void> {
-    const updates = await this.#connectUpdates();
-    const load = { clients: UPDATE_CLIENTS, rate: UPDATES_PER_SECOND_IN_SCAN };
-    const { pid } = this.#member.running;
-    let middle = { bytes: 0, micros: readCpuMicros(pid) };
-    let end = middle;
-    const onPage = (bytes: number): void => {
-      end = { bytes, micros: readCpuMicros(pid) };
-      if (bytes <= this.#dataBytes / 2) middle = end;
-    };
-    const costs = await this.#measure(async (channel) => {
-      await Promise.all([
-        this.#pods.list(channel, onPage).finally(() => updates.cutShort()),
-        updates.run({ ...load, warmupSeconds: 0, seconds: Infinity }, []),
-      ]);
-    }, true).finally(() => updates.close());
-    if (end.bytes !== this.#dataBytes) {
-      throw new Error(`the scan read ${end.bytes} bytes instead of ${this.#dataBytes}`);
-    }
-    const allNanos = (costs.cpuSeconds * 1e9) / end.bytes;
-    const lateNanos = ((end.micros - middle.micros) * 1e3) / (end.bytes - middle.bytes);
-    const details = [
-      `${allNanos.toFixed(2)} ns of CPU per byte (second half ${lateNanos.toFixed(2)})`,
-      `put p99 ${ms(costs.probe?.putP99Ms)} (${costs.probe?.puts} puts)`,
-      `${seconds(start.wallSeconds + costs.wallSeconds)} with the restart`,
-    ];
-    await this.#report("scan", costs, details.join(", "));
-  }
-
-  async #update(): Promise<void> {
-    await this.#prepare();
-    const updates = await this.#connectUpdates();
-    const half = Math.ceil(this.#plan.updates / 2);
-    const counts = { warmup: half, measured: half };
-    const load = { clients: UPDATE_CLIENTS, rate: 0, warmupSeconds: 0, seconds: 0, counts };
-    let late: Figures = {};
-    const costs = await this.#measure(async () => {
-      late = await updates.run(load, this.#home.pids);
-    }).finally(() => updates.close());
-    const micros = ((costs.cpuSeconds * 1e6) / updates.writes).toFixed(0);
-    const lateDetails = `second half ${late.cpu?.toFixed(0)}, with p99 ${ms(late.p99)}`;
-    await this.#report("updates", costs, `${micros} us of CPU per write (${lateDetails})`);
-  }
-
-  async #compact(): Promise<void> {
-    const { revision } = this.#pods;
-    if (revision === this.#compactedRevision) {
-      return this.#print(skipped("compaction", "nothing was written since the last one"));
-    }
-    await this.#prepare();
-    const request = marshal(encodeCompactionRequest, { revision, physical: true });
-    const costs = await this.#measure((channel) => callOnce(channel, KV_COMPACT, request));
-    this.#compactedRevision = revision;
-    await this.#report("compaction", costs);
-  }
-
   async #hash(): Promise<void> {
-    await this.#prepare();
+    await this.#restart();
     const request = encodeMessage(HashKVRequestSchema, {});
-    const hash = (): Promise<Costs> =>
-      this.#measure((channel) => callOnce(channel, HASH_KV, request));
-    const first = await hash();
-    if (!this.#plan.isWarm) return this.#report("hash", first);
-    await this.#report("hash", await hash(), `the process's first: ${seconds(first.wallSeconds)}`);
+    await this.#report(
+      "hash",
+      await this.#measure((channel) => callOnce(channel, HASH_KV, request)),
+    );
   }
 
   async #saveAndRestore(): Promise<void> {
-    const { phases, isWarm } = this.#plan;
+    const { tasks } = this.#plan;
     if (!this.#hasSpace("save", 2.5 * this.#dataBytes)) return;
-    await this.#prepare();
+    await this.#restart();
     const directory = join(dirname(this.#member.dataDirectory), "snapshot");
     const file = join(directory, "snapshot.db");
     mkdirSync(directory);
     try {
       const save = await this.#measure(() => this.#ctl("snapshot", "save", file));
-      if (phases.includes("save")) await this.#report("save", save, mb(statSync(file).size));
-      if (!phases.includes("restore")) return;
-      if (!isWarm) evictFromPageCache(directory);
+      if (tasks.includes("save")) await this.#report("save", save, mb(statSync(file).size));
+      if (!tasks.includes("restore")) return;
+      evictFromPageCache(directory);
       const args = ["snapshot", "restore", file, `--data-dir=${join(directory, "restored")}`];
       await this.#report("restore", await this.#measure(() => this.#run(this.#tools.utl, args)));
     } finally {
       rmSync(directory, { recursive: true });
-      // Freeing the blocks must not delay the next phase.
+      // Freeing the blocks must not delay the next task.
       await this.#run(["sync"], ["--file-system", this.#member.dataDirectory]);
     }
   }
 
   async #defragment(): Promise<void> {
     if (!this.#hasSpace("defrag", (await this.#status()).storeBytes)) return;
-    await this.#prepare();
+    await this.#restart();
     const costs = await this.#measure((channel) => callOnce(channel, DEFRAGMENT, Buffer.alloc(0)));
     await this.#report("defrag", costs);
-  }
-
-  async #get(): Promise<void> {
-    const costs = await this.#measure(async () => {
-      for (let get = 0; get < GETS; get += 1) await this.#ctl("get", this.#maker.keyOf(0));
-    });
-    await this.#report(
-      "gets",
-      costs,
-      `${ms((1000 * costs.wallSeconds) / GETS)} for each of ${GETS}`,
-    );
   }
 
   #ctl(...args: string[]): Promise<unknown> {
@@ -357,18 +265,18 @@ class PodStore {
     return promisify(execFile)(program, [...first, ...args], { env });
   }
 
-  /** Prints that the phase is skipped, if it is. */
-  #hasSpace(phase: string, bytes: number): boolean {
+  /** Prints that the task is skipped, if it is. */
+  #hasSpace(task: string, bytes: number): boolean {
     const needed = bytes + RESERVE_BYTES;
     const free = freeBytes(this.#plan.directory);
     if (needed <= free) return true;
-    this.#print(skipped(phase, `it needs ${gb(needed)}, and ${gb(free)} are free`));
+    this.#print(skipped(task, `it needs ${gb(needed)}, and ${gb(free)} are free`));
     return false;
   }
 
   async #addLearner(): Promise<void> {
     if (!this.#hasSpace("learner", usedBytes(this.#member.dataDirectory))) return;
-    await this.#prepare();
+    await this.#restart();
     const learner = await this.#home.learner();
     const goal = (await this.#status()).index;
     const stopped = new AbortController();
@@ -423,20 +331,13 @@ class PodStore {
     if (decodeRangeResponse(response).count !== 1) throw new Error(`the learner lacks ${key}`);
   }
 
-  #connectUpdates(): Promise<KubeUpdates> {
-    const pick = (): number => this.#prng.below(this.#pods.count);
-    return KubeUpdates.connect(this.#pods, this.#home.ports, 1, pick);
-  }
-
-  /** Gives the next phase a new process and a cold page cache, unless the plan is warm. */
-  async #prepare(): Promise<void> {
-    if (!this.#plan.isWarm) await this.#restart();
-  }
-
-  /** Stops the member if it runs. The costs are those from its start to a linearizable read. */
+  /**
+   * Gives the next task a new process and a cold page cache. The costs are those from its start to a
+   * linearizable read.
+   */
   async #restart(): Promise<Costs> {
     await this.#member.stop();
-    if (!this.#plan.isWarm) evictFromPageCache(this.#member.dataDirectory);
+    evictFromPageCache(this.#member.dataDirectory);
     const { pid, startedNs } = this.#member.launch();
     const memory = new PeakWatch(pid, POLL_MS);
     await this.#member.ready();
@@ -483,9 +384,9 @@ class PodStore {
     throw new Error("the member does not report its status");
   }
 
-  async #report(phase: string, costs: Costs, details = ""): Promise<void> {
+  async #report(task: string, costs: Costs, details = ""): Promise<void> {
     this.#print([
-      phase,
+      task,
       seconds(costs.wallSeconds),
       seconds(costs.cpuSeconds),
       costs.probe === undefined ? "" : ms(costs.probe.pauseMs),
