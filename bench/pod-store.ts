@@ -332,8 +332,8 @@ class PodStore {
   }
 
   /**
-   * Gives the next task a new process and a cold page cache. The costs are those from its start to a
-   * linearizable read.
+   * Gives the next task a new process and a cold page cache. The costs are those from its start to
+   * a linearizable read.
    */
   async #restart(): Promise<Costs> {
     await this.#member.stop();
