@@ -175,6 +175,7 @@ interface Recovery {
   readonly incarnation: string;
   readonly at: string;
   readonly isCopy?: boolean | undefined;
+  readonly isFromBackup?: boolean;
   /** Other clusters whose data the operator has discarded. */
   readonly replaces?: readonly ClusterRef[] | undefined;
   /** A peer URL of each member of the lost cluster. */
@@ -226,7 +227,7 @@ export function recordAfterDisaster(
 ): string {
   const before = readRecord(row, lost.incarnation ?? "");
   const chain = [...(before.unsettled ?? before.predecessors), lost].slice(-PREDECESSORS_MAX);
-  const { isCopy, peerUrls = [] } = recovery;
+  const { isCopy, isFromBackup, peerUrls = [] } = recovery;
   const formerUrls = [...new Set([...peerUrls, ...(before.formerUrls ?? [])])];
   const changes = {
     incarnation: recovery.incarnation,
@@ -236,9 +237,11 @@ export function recordAfterDisaster(
     invited: undefined,
     restart: undefined,
     formerUrls: formerUrls.slice(0, FORMER_URLS_MAX),
+    isFromBackup: isFromBackup || undefined,
     ...(isCopy === undefined ? { predecessors: [], unsettled: chain } : settled(chain, isCopy)),
   };
-  const origin = isCopy === true ? "created from a copy of" : "recovered from the loss of";
+  const how = isFromBackup ? "restored from a backup, in place of" : "recovered from the loss of";
+  const origin = isCopy === true ? "created from a copy of" : how;
   const event = { at: recovery.at, text: `${origin} cluster ${lost.id}` };
   return JSON.stringify(replacing(amend(before, changes, event), recovery.replaces ?? []));
 }

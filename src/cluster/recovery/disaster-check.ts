@@ -41,7 +41,7 @@ export const CUT_LINK_WARNING =
   "Stop the lost voters and their clients first. They may still be running behind a network\n" +
   "partition, and would keep accepting writes that the new cluster never receives.";
 
-export const TAKEOVER_WARNING =
+const TAKEOVER_WARNING =
   "When the lost hosts reach the new cluster, they stop and join it. A host with writes that\n" +
   "the new cluster lacks keeps its data until you run this command again. If they have been\n" +
   "serving all along, they give way only to a new cluster that has accepted writes.";

@@ -31,6 +31,8 @@ export const SUCCESSION_FIELDS = {
    * on one of those members' hosts.
    */
   formerUrls: array(string).optional(),
+  /** Whether the last `holdfast disaster` restored a backup, and did not keep a host's data. */
+  isFromBackup: boolean.optional(),
   /**
    * The predecessors that the operator was shown as another side. They give way even if they serve
    * clients.

@@ -5,16 +5,15 @@
 import { coverage, knowsPartOf, type Lineage, writesLost } from "#lineage";
 import { quorumSize } from "#quorum";
 import { writesText } from "#runbook";
-import {
-  CUT_LINK_WARNING,
-  type DisasterCheck,
-  TAKEOVER_WARNING,
-  uncomparedIn,
-} from "./disaster-check.ts";
+import { CUT_LINK_WARNING, type DisasterCheck, uncomparedIn } from "./disaster-check.ts";
 import { type BackupSide, clustersOf, highestRevision, silentLines } from "./disaster-sides.ts";
 import type { HostFacts, Hosts } from "./facts.ts";
 import { areInStep, areRivals, storedWritesIn } from "./forks.ts";
 import { isSameCluster, isTakenForCopy, memberUrlsOf, namesOf, voterRows } from "./hosts.ts";
+
+const MAJORITY_NOTE =
+  "If they are serving when they reach this host, they go on, and the restored cluster refuses\n" +
+  'clients until you choose a side with "holdfast disaster".';
 
 /** The hosts that a restore on `self` replaces, including `self`. */
 function replacedHosts([self, ...others]: Hosts): HostFacts[] {
@@ -115,7 +114,7 @@ export function restoreText(
     ...lines,
     "Each host that responds moves its data aside and joins the restored cluster. Restart the " +
       "clients then.",
-    ...(isMajoritySilent(hosts) ? [CUT_LINK_WARNING, TAKEOVER_WARNING] : []),
+    ...(isMajoritySilent(hosts) ? [CUT_LINK_WARNING, MAJORITY_NOTE] : []),
     "",
   ].join("\n");
 }

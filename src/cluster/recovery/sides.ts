@@ -4,7 +4,7 @@
  * 1. The side that an operator chose, after being shown both.
  * 2. The side that already serves. A side that starts later waits, and goes on waiting.
  * 3. A recovery that has accepted writes. So does a restore or --force-new-cluster, unless the
- *    original serves too, since nobody was asked. One that has no writes gives way to the original.
+ *    original serves too, since nobody was shown it. One without writes gives way to the original.
  * 4. If both serve, the side with more voters. Otherwise the IDs.
  *
  * Invariant: two sides with the same facts rank each other the same way.
@@ -116,11 +116,12 @@ export function originOf(host: HostFacts, other: HostFacts): "recovered" | "rest
   if (isSameCluster(host.cluster, other.cluster)) return undefined;
   if (member?.isJustRestored === true) return "restored";
   if (isRecoveredFrom(host, other)) return "recovered";
+  const origin = member?.record?.isFromBackup === true ? "restored" : "recovered";
   // A cluster also lists one that it was chosen over, which need not be its ancestor.
-  if (succeeds(host, other.cluster) && !overrules(lineage, other.lineage)) return "recovered";
+  if (succeeds(host, other.cluster) && !overrules(lineage, other.lineage)) return origin;
   const isOwn = decisionIn(host, other) >= 0 || !knowsPartOf(lineage, other.lineage);
   if (member?.isRestored !== true || !isOwn) return undefined;
-  return member.record?.formerUrls === undefined ? "restored" : "recovered";
+  return member.record?.formerUrls === undefined ? "restored" : origin;
 }
 
 /** The position of the first restore, recovery or choice of `host` that `other` does not hold. */

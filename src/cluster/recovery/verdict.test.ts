@@ -65,6 +65,22 @@ test("verdictOn: both sides serve → a restore never goes on, and a recovery on
   assert.deepEqual([USED, UNUSED].map(recovered).map(beside), ["ab", "c"]);
 });
 
+test("verdictOn: `disaster restore` behind a partition, and both sides serve → the majority goes on, unless it was shown", () => {
+  const restored = serving(successor("c", USED.lineage));
+  const verdictsWith = (more: object) => {
+    const record = { ...restored.member.record, formerUrls: urlsOf("a"), ...more };
+    const c = { ...restored, member: { ...restored.member, isRestored: true, record } };
+    return [verdictOn([serving(A), c]), verdictOn([c, serving(A)])];
+  };
+  const [majority, stray] = verdictsWith({ isFromBackup: true });
+  assert.deepEqual([majority.kind, stray.kind], ["run", "fence"]);
+  assert.match(stray.reason, /^it was restored from a backup/);
+  assert.deepEqual(
+    verdictsWith({ isFromBackup: true, chosenOver: [CLUSTER] }).map(({ kind }) => kind),
+    ["set-replaced", "run"],
+  );
+});
+
 test("verdictOn: both sides serve, and both began with a restore → the one with more voters goes on", () => {
   const spans = [...UNUSED.lineage.spans.slice(0, -1), { name: "first", index: 6, writes: 0 }];
   const lineage = { ...EARLY, spans: [...spans, { name: "x", index: 9, writes: 2 }] };

@@ -142,8 +142,8 @@ export class PlainHost {
     // it replaces them or is a separate copy. Only fleet agents do that. Assume that it replaces
     // them. This is safe for a copy too, because no host of the original cluster polls a copy.
     const predecessors = [...(own?.unsettled ?? []), ...(own?.predecessors ?? [])];
-    const { unsettled, copiedFrom, formerUrls, chosenOver } = own ?? {};
-    const record = { predecessors, unsettled, copiedFrom, formerUrls, chosenOver };
+    const { unsettled, copiedFrom, formerUrls, isFromBackup, chosenOver } = own ?? {};
+    const record = { predecessors, unsettled, copiedFrom, formerUrls, isFromBackup, chosenOver };
     const { isPublished } = running.core.lifecycle;
     const { isIncumbent } = this.#supervisor;
     const others = directory.others();

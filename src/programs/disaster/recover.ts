@@ -328,6 +328,7 @@ function recordSuccession(
         incarnation,
         at,
         isCopy,
+        isFromBackup: onto !== undefined,
         replaces,
         memberId: formatId(log.memberId),
         peerUrls: [

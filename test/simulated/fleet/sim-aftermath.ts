@@ -7,7 +7,8 @@
  * after newer.
  */
 import assert from "node:assert/strict";
-import { recoverStopped, restore } from "./sim-disaster.ts";
+import { checkRestore } from "#recovery";
+import { recover, recoverStopped, restore } from "./sim-disaster.ts";
 import type { SimulatedHost } from "./sim-host.ts";
 import { type Hosts, MixedCluster, NOTICE_MS } from "./sim-mixed.ts";
 
@@ -16,6 +17,7 @@ export const STRAYS = [
   "one host recovered",
   "one host restored behind a partition",
   "every host restored alone",
+  "one host restored with a yes behind a partition",
 ] as const;
 
 const EVENTS = 5;
@@ -87,21 +89,38 @@ export class Aftermath extends MixedCluster {
       assert.equal(serving.length, 1, "the restored hosts have one writer");
       return serving;
     }
-    first.crash();
-    await cluster.run(NOTICE_MS / 2);
-    // The restore has seen these writes in the backups, and records them as discarded.
-    const backups = [rest[0].facts().lineage];
-    await cluster.settled(
-      this.#mistake === "one host recovered"
-        ? recoverStopped(first.node)
-        : restore([first.node], snapshot, backups),
-    );
-    if (this.#mistake.endsWith("partition")) this.partition([first]);
-    first.start();
+    if (this.#mistake.includes("with a yes")) await this.#restoreCutOff(first);
+    else {
+      first.crash();
+      await cluster.run(NOTICE_MS / 2);
+      // The restore has seen these writes in the backups, and records them as discarded.
+      const backups = [rest[0].facts().lineage];
+      await cluster.settled(
+        this.#mistake === "one host recovered"
+          ? recoverStopped(first.node)
+          : restore([first.node], snapshot, backups),
+      );
+      if (this.#mistake.endsWith("partition")) this.partition([first]);
+      first.start();
+    }
     await this.#watch(rest, NOTICE_MS);
     this.partition([]);
     await this.#watch(rest, NOTICE_MS);
     return rest;
+  }
+
+  /** `holdfast disaster restore`, whose question cannot show the majority. Both sides then write. */
+  async #restoreCutOff(host: SimulatedHost): Promise<void> {
+    const { cluster } = this;
+    this.partition([host]);
+    await cluster.run(NOTICE_MS);
+    const { plan, refusal } = checkRestore(await cluster.settled(host.control.freshHosts()), []);
+    assert.ok(plan, refusal);
+    await cluster.settled(recover(host, plan, true));
+    const sinceMs = cluster.nowMs;
+    await cluster.run(NOTICE_MS / 2);
+    const writers = this.acknowledged.filter(({ atMs }) => atMs > sinceMs).map((one) => one.host);
+    assert.equal(new Set(writers).size, this.hosts.length, "both sides accept writes");
   }
 
   /** One outage, and a pause that may be too short for the hosts to notice its end. */

@@ -29,7 +29,10 @@ import type { SimulatedHost } from "./sim-host.ts";
 /** Raft's invariants can be checked across two clusters that share neither an index nor a term. */
 const LOG_GAP = 1_000_000;
 
-/** `holdfast disaster` on a running host. Resolves when the recovered member serves. */
+/**
+ * `holdfast disaster` on a running host. Resolves when the recovered member serves. In a restore,
+ * the host's own log stands for the newest backup.
+ */
 export async function recover(
   { agent, control, node }: SimulatedHost,
   plan: DisasterPlan,
@@ -52,13 +55,14 @@ export async function recoverStopped(
   const incarnation = node.prng.bytes(8).toString("hex");
   await rebuild(node, [node], incarnation, plan, (backend, replay, term) => {
     const peerUrls = replay.members().flatMap((row) => row.peerUrls.slice(0, 1));
+    const isFromBackup = plan.kind === "restore";
     const record = recordAfterDisaster(
       backend.get("cluster", RECORDS.fleet.key)?.toString(),
       {
         id: formatId(old.clusterId),
         incarnation: backend.get("cluster", CLUSTER_INCARNATION)?.toString(),
       },
-      { ...plan, incarnation, at: "", memberId: formatId(old.id), peerUrls, zones },
+      { ...plan, incarnation, isFromBackup, at: "", memberId: formatId(old.id), peerUrls, zones },
     );
     backend.put("cluster", RECORDS.fleet.key, Buffer.from(record));
     backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
