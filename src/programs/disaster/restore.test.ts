@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { chownSync, existsSync, readdirSync, renameSync, statSync, symlinkSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { openLmdbBackend, openStoreReadOnly } from "#backend";
 import { closing } from "#base";
@@ -69,6 +70,33 @@ test("restore: a signal → removes the draft before the yes, and leaves it to t
     exit.mock.calls.map((call) => call.arguments[0]),
     [129, 129],
   );
+});
+
+test("restore: run as root, and the directory's owner puts a link in place of the draft → root does not follow it", {
+  skip: process.platform !== "linux" || process.getuid() !== 0,
+}, async (t) => {
+  const [directory, elsewhere] = [temporary(t), temporary(t)];
+  chownSync(directory, 65_534, 65_534);
+  writeFileSync(`${elsewhere}/kept`, "");
+  const server = await serveRestore(directory, async () => "");
+  t.after(() => server.close());
+  const restoreDraft = async (draft) => {
+    const name = readdirSync(directory).find((one) => one.startsWith("restore.draft-"));
+    const { uid, mode } = statSync(`${directory}/${name}`);
+    assert.deepEqual([uid, mode & 0o777], [0, 0o700]);
+    renameSync(`${directory}/${name}`, `${directory}/moved`);
+    symlinkSync(elsewhere, `${directory}/${name}`);
+    await makeMember(draft.directory);
+    return { newestRevision: 0, notes: [] };
+  };
+  const dialog = { stdout: () => {}, confirm: async () => false };
+  const flags = { isGiven: () => false };
+  await restoreThroughAgent(directory, dialog, { flags, env: {}, restoreDraft });
+  assert.deepEqual([readdirSync(elsewhere), statSync(elsewhere).uid], [["kept"], 0]);
+  assert.equal(hasDraft(directory), false);
+  const built = [".", ...readdirSync(`${directory}/moved`, { recursive: true })];
+  assert.ok(built.includes("member/store"));
+  for (const name of built) assert.equal(statSync(`${directory}/moved/${name}`).uid, 65_534, name);
 });
 
 test("restore: the draft is filling the member's disk → it is removed before the disk is full", async (t) => {

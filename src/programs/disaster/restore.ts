@@ -6,7 +6,7 @@
  * lost. After a yes, the agent or member recovers the draft in place of its own data.
  */
 import { randomBytes } from "node:crypto";
-import { lstatSync, readdirSync, rmSync } from "node:fs";
+import { lstatSync, readdirSync } from "node:fs";
 import { constants, devNull } from "node:os";
 import { readAuthMode } from "#auth";
 import { openStoreReadOnly } from "#backend";
@@ -16,6 +16,7 @@ import { entryAt, entryName, inspectStoredWrites, pathsOf } from "#datadir";
 import { hostDisk } from "#host";
 import { restoreText } from "#recovery";
 import { type AgentReply, askAgent, type RestoreSite } from "./agent-socket.ts";
+import { buildDraft, removeDraft } from "./draft-directory.ts";
 import { RESERVE_BYTES } from "./recover.ts";
 import { confirm, type Dialog, UNCHANGED } from "./with-agent.ts";
 
@@ -59,7 +60,8 @@ export async function restoreThroughAgent(
       "this host has no --backup-location; give a snapshot file or a backup location with --from",
     );
   const id = randomBytes(8).toString("hex");
-  const draft = `${directory}/${entryName("restoreDraft", id)}`;
+  const draftName = entryName("restoreDraft", id);
+  const draft = `${directory}/${draftName}`;
   let isConfirmed = false;
   const asking: Dialog = {
     ...dialog,
@@ -68,12 +70,12 @@ export async function restoreThroughAgent(
   const interrupted = (signal: NodeJS.Signals): void => {
     // After a yes, the agent or member reads the draft, and removes it.
     if (isConfirmed) dialog.stdout('The restore goes on; "holdfast health" shows its result.\n');
-    else remove(draft);
+    else removeDraft(draft);
     process.exit(128 + constants.signals[signal]);
   };
   // A command that was killed leaves its draft behind.
   for (const name of readdirSync(directory))
-    if (entryAt(name)?.kind === "restoreDraft") remove(`${directory}/${name}`);
+    if (entryAt(name)?.kind === "restoreDraft") removeDraft(`${directory}/${name}`);
   for (const signal of SIGNALS) process.once(signal, interrupted);
   try {
     dialog.stdout(`Reading ${from}. Nothing changes until you confirm.\n`);
@@ -84,7 +86,7 @@ export async function restoreThroughAgent(
     // The draft's size is not known in advance, and the member must go on writing to this disk.
     const checkSpace = async (): Promise<void> => {
       if ((await hostDisk.space(directory)).freeBytes >= RESERVE_BYTES) return;
-      remove(draft);
+      removeDraft(draft);
       stderr(
         `Error: nothing was changed, because the restore would fill the disk of ${directory}; ` +
           "it needs space for two copies of the restored store, and " +
@@ -94,23 +96,24 @@ export async function restoreThroughAgent(
     };
     await checkSpace();
     const checking = setInterval(() => void checkSpace(), SPACE_CHECK_MS);
-    const restored = await restoreDraft(
-      { ...source, from, directory: draft, name, peerUrls },
-      flags,
-    ).finally(() => clearInterval(checking));
-    const { logged } = await inspectStoredWrites(
-      { disk: hostDisk, paths: pathsOf(draft) },
-      (store) => openStoreReadOnly(store, "structure"),
-    );
+    const { logged, state, newestRevision } = await buildDraft(directory, draftName, async (at) => {
+      const restored = await restoreDraft(
+        { ...source, from, directory: at, name, peerUrls },
+        flags,
+      );
+      const writes = await inspectStoredWrites({ disk: hostDisk, paths: pathsOf(at) }, (store) =>
+        openStoreReadOnly(store, "structure"),
+      );
+      return { ...restored, ...writes, state: await stateText(at, restored) };
+    }).finally(() => clearInterval(checking));
     const check = await askAgent(directory, "restore");
     const site = siteIn(check);
     const loss = restoreText(site.hosts, site.backups, logged);
-    const text = `${await stateText(draft, restored)}\n${loss}${check?.text}`;
-    const { newestRevision } = restored;
+    const text = `${state}\n${loss}${check?.text}`;
     return await confirm(directory, { ...check, text }, asking, UNCHANGED, [id, newestRevision]);
   } finally {
     for (const signal of SIGNALS) process.off(signal, interrupted);
-    remove(draft);
+    removeDraft(draft);
   }
 }
 
@@ -130,10 +133,6 @@ async function stateText(
       ? "In it, authentication is OFF, so clients need no login."
       : "In it, authentication is on, with the users and passwords of that time.",
   ].join("\n");
-}
-
-function remove(draft: string): void {
-  rmSync(draft, { recursive: true, force: true });
 }
 
 function siteIn(reply: AgentReply | undefined): RestoreSite {

@@ -1,12 +1,14 @@
 /** `holdfast disaster restore` takes a whole cluster back, from one host and with one question. */
 import assert from "node:assert/strict";
-import { existsSync, globSync, mkdirSync, writeFileSync } from "node:fs";
+import { chownSync, existsSync, globSync, mkdirSync, writeFileSync } from "node:fs";
 import { poll, temporaryDirectory } from "../../support/harness/process.ts";
 import { Shell } from "../../support/harness/shell.ts";
 import type { Host } from "../fleet/harness.ts";
 import { inBothModes } from "./scene.ts";
 
 async function restore({ directory }: Host, flags: string, answer = "yes") {
+  // Root takes another way in a directory of the service's user.
+  if (process.getuid() === 0) chownSync(directory, 65_534, 65_534);
   const shell = new Shell(temporaryDirectory("shell"), {});
   const command = `echo ${answer} | holdfast disaster restore ${directory} ${flags}`;
   const { code, stdout, stderr } = await shell.run(command, 120_000);
