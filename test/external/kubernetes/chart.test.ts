@@ -185,6 +185,20 @@ test("chart: a bucket → the pods get its flags, its credentials and the identi
   assert.match(both.stderr, /not both/);
 });
 
+test("chart: encrypted backups without backup.restore → the pods mount only a Secret that is created for a restore", {
+  skip,
+}, async () => {
+  const podWith = async (more: object): Promise<string> => {
+    const objects = await render({ backup: { claimName: "backups", ...more } });
+    return JSON.stringify(specOf<StatefulSet>(objects, "StatefulSet").template);
+  };
+  const pod = await podWith({ encryptTo: ["age1a"], identitySecret: "kept-key" });
+  assert.match(pod, /"mountPath":"\/backup-identity"/);
+  assert.match(pod, /"secretName":"db-holdfast-restore-identity"[^}]*"optional":true/);
+  assert.doesNotMatch(pod, /kept-key|initial-restore-identity/);
+  assert.doesNotMatch(await podWith({}), /backup-identity/);
+});
+
 test("chart: each port uses its certificates if they exist, and otherwise the cluster secret", {
   skip,
 }, async () => {

@@ -12,7 +12,8 @@
 {{- if and .Values.backup.claimName .Values.backup.bucket -}}
 {{- fail "set backup.claimName or backup.bucket, not both" -}}
 {{- end -}}
-{{- $hasIdentity := and .Values.backup.restore .Values.backup.identitySecret -}}
+{{- /* An operator creates NAME-restore-identity only for a restore, which then needs no rollout. */ -}}
+{{- $identity := or (and .Values.backup.restore .Values.backup.identitySecret) (and .Values.backup.encryptTo (printf "%s-restore-identity" $name)) -}}
 {{- $hasAuth := include "holdfast.hasAuth" . -}}
 {{- if regexMatch "@|:[^/]*$" .Values.image.repository -}}
 {{- fail (printf "image.repository %s has a tag or a digest; move it to image.tag, as TAG or TAG@DIGEST" .Values.image.repository) -}}
@@ -203,7 +204,7 @@ spec:
               mountPath: /snapshot
               readOnly: true
             {{- end }}
-            {{- if $hasIdentity }}
+            {{- if $identity }}
             - name: backup-identity
               mountPath: /backup-identity
               readOnly: true
@@ -218,10 +219,10 @@ spec:
         {{- if $hasAuth }}
         {{- include "holdfast.authVolumes" . | nindent 8 }}
         {{- end }}
-        {{- if $hasIdentity }}
+        {{- if $identity }}
         - name: backup-identity
           secret:
-            secretName: {{ quote .Values.backup.identitySecret }}
+            secretName: {{ quote $identity }}
             defaultMode: 0440
             # It can be deleted after the restore.
             optional: true
