@@ -131,6 +131,9 @@ export async function listByMajority(
   return await firstList(client, timeoutMs, true).catch(() => known);
 }
 
+/** The reasons on /health of a member that has no leader, or whose leader confirms no read. */
+const LOST_QUORUM = /^(RAFT NO LEADER|RANGE ERROR)/;
+
 /** Describes members that are running but cannot list the cluster because they lack a quorum. */
 export async function waitingMembers(
   reader: ClusterReader,
@@ -154,11 +157,9 @@ export async function waitingMembers(
     // A member gives its reason in capitals, as etcd does. A lowercase reason comes from `holdfast
     // agent`, and already includes advice.
     if (/^[a-z]/.test(reason)) return [`${url} serves no clients: ${reason}`];
-    // The page checks the alarms first, and then says nothing about the quorum.
-    if (reason.startsWith("ALARM")) return [`${url} is running, and reports ${reason}`];
-    // After a disk rollback, starting other members may not help: they may all be running already.
-    const next = reason.startsWith("TIME TRAVEL") ? "see its log" : "start the other members";
-    return [`${url} is running and waiting for a quorum: ${reason}; ${next}`];
+    return LOST_QUORUM.test(reason)
+      ? [`${url} is running and waiting for a quorum: ${reason}; start the other members`]
+      : [`${url} is running, and reports ${reason}; see its log`];
   });
   return (await Promise.all(messages)).flat();
 }

@@ -652,11 +652,13 @@ test("health: if the endpoint is a standby host, the advice is to add the voters
   ]);
 });
 
-test("waitingMembers: a member with an alarm is not said to wait for a quorum", async () => {
-  const get = (): Promise<string> => Promise.resolve('{"health":"false","reason":"ALARM NOSPACE"}');
-  assert.deepEqual(await waitingMembers({ ...clusterReaderOf([]), get }, ["http://a:1"]), [
-    "http://a:1 is running, and reports ALARM NOSPACE",
-  ]);
+test("waitingMembers: a member with an alarm or a fence is not said to wait for a quorum", async () => {
+  for (const reason of ["ALARM NOSPACE", "FENCED", "REJOINING AS LEARNER"]) {
+    const get = (): Promise<string> => Promise.resolve(JSON.stringify({ health: "false", reason }));
+    assert.deepEqual(await waitingMembers({ ...clusterReaderOf([]), get }, ["http://a:1"]), [
+      `http://a:1 is running, and reports ${reason}; see its log`,
+    ]);
+  }
 });
 
 test("waitingMembers: reports members that are running but waiting for a quorum", async () => {
@@ -673,8 +675,7 @@ test("waitingMembers: reports members that are running but waiting for a quorum"
   assert.deepEqual(await waitingMembers(reader, urls), [
     "http://a:1 is running and waiting for a quorum: RAFT NO LEADER; start the other members",
     // As if all members had been restored from old disk copies and started.
-    "http://d:1 is running and waiting for a quorum: " +
-      "TIME TRAVEL:it was started 3 times; see its log",
+    "http://d:1 is running, and reports TIME TRAVEL:it was started 3 times; see its log",
     'http://e:1 serves no clients: it is a copy; run "holdfast disaster"',
   ]);
 });
