@@ -27,8 +27,10 @@ export type RepairEventKind =
   | "space recovered"
   /** The leader's disk is slower than the others'. */
   | "slow disk"
-  /** This member detected a disk rollback, or recovered from one. */
+  /** This member detected a disk rollback. */
   | "disk rollback"
+  /** This member has rejoined under a new ID. */
+  | "rejoined"
   /** The store was replaced too often, which points to faulty hardware. */
   | "hardware";
 
@@ -62,6 +64,7 @@ const LEVELS: Readonly<Record<RepairEventKind, Level>> = {
   "space recovered": "info",
   "slow disk": "warn",
   "disk rollback": "warn",
+  rejoined: "info",
   hardware: "error",
 };
 

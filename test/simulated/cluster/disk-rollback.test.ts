@@ -234,6 +234,7 @@ for (const isInterrupted of [false, true]) {
     }
     const isBack = () => old.member?.repairEvents.at(-1)?.done.startsWith("rejoined as learner");
     await cluster.until(() => isBack() === true, "the learner to be back");
+    assert.equal(old.member.repairEvents.at(-1).kind, "rejoined");
     await cluster.untilApplied();
     assert.notEqual(old.id, id);
     const learners = rows().filter(({ isLearner }) => isLearner);

@@ -66,19 +66,16 @@ export class RejoinCompletion {
     await this.#clearAlarm(rejoin.oldId);
     await removeRejoin(disk, dataDirectory);
     this.#rejoin = undefined;
-    eventLog.note(
-      {
-        kind: "disk rollback",
-        found: `member ${formatId(rejoin.oldId)} has rejoined the cluster under a new ID`,
-        why:
-          "a member needs a new ID if its data was lost, was rolled back or belonged to another " +
-          "cluster, or if it was removed and added again",
-        done:
-          `rejoined as ${isLearner ? "learner" : "voter"} ${formatId(id)}; any old data is in ` +
-          "member.quarantine-*",
-      },
-      "info",
-    );
+    eventLog.note({
+      kind: "rejoined",
+      found: `member ${formatId(rejoin.oldId)} has rejoined the cluster under a new ID`,
+      why:
+        "a member needs a new ID if its data was lost, was rolled back or belonged to another " +
+        "cluster, or if it was removed and added again",
+      done:
+        `rejoined as ${isLearner ? "learner" : "voter"} ${formatId(id)}; any old data is in ` +
+        "member.quarantine-*",
+    });
   }
 
   async #promote(): Promise<void> {
