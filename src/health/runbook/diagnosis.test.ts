@@ -118,3 +118,9 @@ test("diagnosis: a fork → no example keeps the side that serves if it has fewe
   assert.match(actionWith(3), /such as `holdfast disaster \/d3` on m3$/);
   assert.match(actionWith(1), /of the side to keep$/);
 });
+
+test("diagnosis: a first install waits for a member → the finding has about 300 characters", () => {
+  const text = findingText(diagnose("bootstrap-pending", { name: "m1", missing: ["m3"] }));
+  assert.ok(text.length <= 320, text);
+  assert.match(text, /until m3 responds.*start every member.*mount its volume/s);
+});

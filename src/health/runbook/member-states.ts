@@ -314,19 +314,18 @@ export const MEMBER_STATES = {
   ),
   /**
    * A member without data is waiting for every member of `--initial-cluster` before it helps to
-   * create a cluster. See [Bootstrap](docs/operating/cluster.md#bootstrap).
+   * create a cluster. To create one without the silent hosts, take them out of `--initial-cluster`
+   * on all members, and start these with empty data directories. See
+   * [Bootstrap](docs/operating/cluster.md#bootstrap).
    */
   "bootstrap-pending": related(
     { explains: ["outage"] },
     ({ missing }: Facts<{ missing: readonly string[] }>) =>
       warning(
-        `it has no data, and creates no cluster until ${list(missing)} responds as its member; ` +
-          "that host may have the data of an existing one",
+        `it has no data, and creates no cluster until ${list(missing)} responds, which may have one`,
         "the cluster does not serve",
-        "start every member, all with the same --initial-cluster and --initial-cluster-token, " +
-          "and with peer certificates that the others accept. If this member had data, stop it " +
-          "and mount its volume. To create a cluster without those hosts, take them out of " +
-          "--initial-cluster on all members, and start these with empty data directories",
+        "start every member with the same --initial-cluster and token, and with trusted peer " +
+          "certificates; if this member had data, stop it and mount its volume",
       ),
   ),
   /**
