@@ -62,7 +62,8 @@ test("decideHost: only a leaderless member without an agent responds → it is n
   const plain = host("p", { cluster: CLUSTER, hasData: true });
   const waitOf = (hosts: (typeof plain)[]): string =>
     JSON.stringify(decideHost(standby, [], undefined, [], [], hosts));
-  assert.match(waitOf([]), /no member of cluster \S+ responds/);
+  assert.match(waitOf([]), /no member of cluster \S+ responds; start them/);
+  assert.doesNotMatch(waitOf([]), /lost|agent\.json/);
   assert.match(waitOf([plain]), /no host that responds leads/);
 });
 

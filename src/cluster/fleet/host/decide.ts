@@ -168,8 +168,5 @@ function leaderless(
     return `no host that responds leads cluster ${id}`;
   const orphans = orphanedWalText(all);
   if (orphans !== undefined) return `no member of cluster ${id} runs, and ${orphans}`;
-  return (
-    `no member of cluster ${id} responds; if all are lost for good, stop this agent and remove ` +
-    "agent.json from its data directory, so that it can join another cluster"
-  );
+  return `no member of cluster ${id} responds; start them, or see docs/operating/fleet.md#restore`;
 }
