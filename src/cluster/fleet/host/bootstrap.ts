@@ -93,7 +93,7 @@ export function decideBootstrap(
         "if that is set, create one",
     );
   }
-  if (bootstrapVote !== undefined) return keepOrRelease(bootstrapVote, others);
+  if (bootstrapVote !== undefined) return keepOrRelease(bootstrapVote, self, others);
   return chooseCandidate(self, others);
 }
 
@@ -231,6 +231,7 @@ function candidatesAmong(all: readonly HostReport[]): HostReport[] {
 
 function keepOrRelease(
   bootstrapVote: BootstrapVote,
+  self: HostReport,
   others: readonly HostReport[],
 ): BootstrapDecision {
   const { host, peerUrl } = bootstrapVote;
@@ -247,7 +248,7 @@ function keepOrRelease(
     const at = peerUrl === undefined ? "" : ` at ${peerUrl}`;
     return wait(
       `waiting for ${bootstrapVote.name}${at}, which may have created the cluster; if it is lost ` +
-        "for good, stop this agent and remove agent.json from its data directory",
+        `for good, stop the agent on ${self.name} and remove agent.json from its data directory`,
     );
   }
   if (reports.every(({ ticket }) => ticket !== bootstrapVote.ticket))

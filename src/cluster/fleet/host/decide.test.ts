@@ -95,3 +95,11 @@ test("decideHost: too few hosts for a bootstrap → the wait names those that do
   const { reason } = decideHost(self, [host("b", { bootstrapExpect: 3 })], undefined);
   assert.match(reason, /found a, b; no response from http:\/\/c:2380$/);
 });
+
+test("decideHost: advice to stop or restart an agent → names its host, since other hosts show it too", () => {
+  const self = host("a", { bootstrapExpect: 1 });
+  const vote = { host: "b", name: "b", ticket: "t" };
+  assert.match(decideHost(self, [], vote).reason, /stop the agent on a and/);
+  const holders = [host("r", { cluster: CLUSTER, hasData: true })];
+  assert.match(decideHost(self, [], undefined, [], holders).reason, /restart the agent on a if/);
+});

@@ -121,7 +121,7 @@ function findCluster(
       return decideBootstrap(self, others, bootstrapVote);
     const reason =
       `not creating a cluster, because ${namesOf(holders)} had data and no longer responds; ` +
-      "start it, or restart this agent if it is lost for good";
+      `start it, or restart the agent on ${self.name} if it is lost for good`;
     return { kind: "wait", reason };
   }
   if (leaders.every((host) => isSameCluster(host.cluster, cluster)))
