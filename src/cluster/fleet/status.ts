@@ -131,17 +131,17 @@ export function statusWithoutMembers(self: HostReport, hosts: readonly HostRepor
 /** A host that returns without data at a new address looks like an empty clone. */
 const IF_MOVED = ", or, if the host has moved, wait: its old member is replaced after --dead-after";
 
-/** Sorts the host rows, and adds a note to each host that shares its id with another. */
+/** Sorts the host rows. Of hosts that share an ID, the likely clone gets a note that names all. */
 function finish(rows: readonly HostStatus[]): HostStatus[] {
-  const groups = duplicatesAmong(rows);
-  const noted = rows.map((row) => {
-    const group = groups.find((hosts) => hosts.includes(row));
-    if (group === undefined) return row;
+  const noted = [...rows];
+  for (const group of duplicatesAmong(rows)) {
+    const text = duplicateText(group);
+    if (group.some(({ note }) => note?.includes(text))) continue;
+    const row = group.at(-1) as HostStatus;
     const mayHaveMoved = group.some(({ memberId, health }) => memberId && health === "down");
-    const text = duplicateText(group) + (mayHaveMoved ? IF_MOVED : "");
-    const isNoted = row.note?.includes(duplicateText(group)) === true;
-    return isNoted ? row : { ...row, note: row.note === undefined ? text : `${row.note}; ${text}` };
-  });
+    const note = [row.note ?? [], mayHaveMoved ? text + IF_MOVED : text].flat().join("; ");
+    noted[rows.indexOf(row)] = { ...row, note };
+  }
   return noted.sort((a, b) => compareKeys(a.name, b.name));
 }
 

@@ -96,7 +96,7 @@ test("fleet: hosts without a member", async (t) => {
       assert.deepEqual(
         hosts.map(({ role, note }) => [role, named.test(note ?? "")]),
         [
-          ["leader", true],
+          ["leader", false],
           ["waiting", true],
         ],
       );
