@@ -68,6 +68,15 @@ export function highestRevision(
   return Math.max(0, ...hosts.map(revisionOf), ...backups.map(({ revision }) => revision));
 }
 
+/** Words what a host or a backup loses if `kept`, which is called `keptName`, replaces it. */
+export function lossWords(kept: Lineage | undefined, keptName: string) {
+  const lacked = (theirs: Lineage | undefined): string =>
+    `with ${writesText(writesLost(kept, theirs))} that ${keptName} lacks`;
+  const backupLine = ({ name, revision, lineage }: BackupSide): string =>
+    `  The backups in ${name} reach revision ${revision}, ${lacked(lineage)}.`;
+  return { lacked, backupLine };
+}
+
 export function otherSides(
   self: HostFacts,
   hosts: readonly HostFacts[],
@@ -75,20 +84,16 @@ export function otherSides(
   responding = hosts,
 ): OtherSides {
   const own = storedWritesIn(self).logged;
-  const lacked = (theirs: Lineage | undefined): string =>
-    `${writesText(writesLost(own, theirs))} that ${self.name} lacks`;
-  const foreign = hosts.filter((host) => isUnreplaced(host, self));
+  const { lacked, backupLine } = lossWords(own, self.name);
   const losers = hosts.filter(
     (host) =>
-      foreign.includes(host) ||
+      isUnreplaced(host, self) ||
       coverage(own, storedWritesIn(host).logged) === "lacks" ||
       (isLeader(host) && !areInStep(self, host)),
   );
   const hostLine = (host: HostFacts): string =>
     `  ${host.name}${isServingLeader(host) ? ", a leader that serves clients," : ""} is at ` +
-    `revision ${revisionOf(host)}, with ${lacked(storedWritesIn(host).logged)}.`;
-  const backupLine = ({ name, revision, lineage }: BackupSide): string =>
-    `  The backups in ${name} reach revision ${revision}, with ${lacked(lineage)}.`;
+    `revision ${revisionOf(host)}, ${lacked(storedWritesIn(host).logged)}.`;
   // This host waits for that side until it is chosen over it, also if the side is silent or empty.
   const { waitsFor } = self;
   return {

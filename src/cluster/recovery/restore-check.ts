@@ -4,9 +4,14 @@
  */
 import { coverage, knowsPartOf, type Lineage, writesLost } from "#lineage";
 import { quorumSize } from "#quorum";
-import { writesText } from "#runbook";
 import { CUT_LINK_WARNING, type DisasterCheck, uncomparedIn } from "./disaster-check.ts";
-import { type BackupSide, clustersOf, highestRevision, silentLines } from "./disaster-sides.ts";
+import {
+  type BackupSide,
+  clustersOf,
+  highestRevision,
+  lossWords,
+  silentLines,
+} from "./disaster-sides.ts";
 import type { HostFacts, Hosts } from "./facts.ts";
 import { areInStep, areRivals, storedWritesIn } from "./forks.ts";
 import { isSameCluster, isTakenForCopy, memberUrlsOf, namesOf, voterRows } from "./hosts.ts";
@@ -78,8 +83,7 @@ export function restoreText(
   restored: Lineage | undefined,
 ): string {
   const [self] = hosts;
-  const lacked = (theirs: Lineage | undefined): string =>
-    `with ${writesText(writesLost(restored, theirs))} that the restored state lacks`;
+  const { lacked, backupLine } = lossWords(restored, "the restored state");
   const linesOf = (host: HostFacts): string[] => {
     const { name, hasData, orphanedWal } = host;
     const loss = lacked(writesOf(host, self));
@@ -99,10 +103,7 @@ export function restoreText(
       // An earlier restore or choice may have discarded a backup's writes already.
       .filter(({ lineage }) => coverage(self.lineage, lineage) !== "discarded")
       .filter(({ lineage }) => writesLost(restored, lineage) !== 0)
-      .map(
-        ({ name, revision, lineage }) =>
-          `  The backups in ${name} reach revision ${revision}, ${lacked(lineage)}.`,
-      ),
+      .map(backupLine),
   ];
   if (lines.length === 0) return "No host that responds has any data.\n";
   const isForeign = (self.lineage?.spans.length ?? 0) > 0 && !knowsPartOf(self.lineage, restored);
