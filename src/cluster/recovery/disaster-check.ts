@@ -278,8 +278,8 @@ function situationText(
 ): string[] {
   const [self] = hosts;
   const own = self.member;
-  const loss =
-    lines.length === 0 ? [] : [`Keeping the data of ${self.name} discards these writes:`, ...lines];
+  const heading = `Keeping the data of ${self.name} discards any writes that it lacks:`;
+  const loss = lines.length === 0 ? [] : [heading, ...lines];
   if (self.originalAt !== undefined) return [separationText(self), ...loss];
   if (own !== undefined && own.leader === undefined && !plan.isContested)
     return quorumLossText(hosts, own, wallMs, loss);

@@ -76,3 +76,7 @@ test("restoreText: the host runs no member → it still names the hosts that are
   const standby = host("s", { cluster: CLUSTER });
   assert.match(restoreText([standby], [], EARLY), /No member of cluster c responds.*unknown/);
 });
+
+test("restoreText: no host has a later write → the heading announces none", () => {
+  assert.match(restoreText([A, B], [], LATE), /discards any writes that .*:\n {2}a .* no writes/);
+});
