@@ -62,7 +62,7 @@ export function withoutForks<Host extends HostFacts>(
 }
 
 /** The host's cluster, along with its successor, its predecessors and the one that it waits for. */
-function clustersOf({ cluster, member, replacedBy, waitsFor }: HostFacts): ClusterRef[] {
+function linkedClusters({ cluster, member, replacedBy, waitsFor }: HostFacts): ClusterRef[] {
   const all = [cluster, replacedBy, waitsFor?.cluster, ...(member?.record?.predecessors ?? [])];
   return all.filter((one) => one !== undefined);
 }
@@ -75,7 +75,7 @@ function clustersOf({ cluster, member, replacedBy, waitsFor }: HostFacts): Clust
 export function areRelated(a: HostFacts, b: HostFacts): boolean {
   if ([a, b].some((host) => stateOf(host).name === "empty")) return false;
   const shareCluster = (isSame: (x: ClusterRef, y: ClusterRef) => boolean): boolean =>
-    clustersOf(a).some((one) => clustersOf(b).some((other) => isSame(one, other)));
+    linkedClusters(a).some((one) => linkedClusters(b).some((other) => isSame(one, other)));
   if (shareCluster(isSameCluster)) return true;
   const [first, second] = [a, b].map(({ member }) => member?.record?.copiedFrom);
   if (first?.id !== second?.id) return false;
