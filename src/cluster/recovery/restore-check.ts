@@ -111,7 +111,7 @@ export function restoreText(
     ...(isForeign
       ? ["WARNING: it shares no known write with this cluster, and may be another's."]
       : []),
-    "The restore discards any writes that the restored state lacks, also those made until it is done:",
+    "The restore discards any writes that the restored state lacks, even those made meanwhile:",
     ...lines,
     "Each host that responds moves its data aside and joins the restored cluster. Restart the " +
       "clients then.",

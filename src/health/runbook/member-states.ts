@@ -322,7 +322,8 @@ export const MEMBER_STATES = {
     { explains: ["outage"] },
     ({ missing }: Facts<{ missing: readonly string[] }>) =>
       warning(
-        `it has no data, and creates no cluster until ${list(missing)} responds, which may have one`,
+        `it has no data, and creates no cluster until ${list(missing)} responds; ` +
+          "that host may hold an existing one",
         "the cluster does not serve",
         "start every member with the same --initial-cluster and token, and with trusted peer " +
           "certificates; if this member had data, stop it and mount its volume",

@@ -109,7 +109,7 @@ export class Aftermath extends MixedCluster {
     return rest;
   }
 
-  /** `holdfast disaster restore`, whose question cannot show the majority. Both sides then write. */
+  /** `holdfast disaster restore`, whose question cannot show the majority. Both sides write. */
   async #restoreCutOff(host: SimulatedHost): Promise<void> {
     const { cluster } = this;
     this.partition([host]);
