@@ -14,6 +14,7 @@ import {
   decodeMessage,
   encodeAlarmResponse,
   encodeMessage,
+  isOtherDiskAlarm,
   HashKVRequestSchema,
   HashKVResponseSchema,
   HashResponseSchema,
@@ -153,8 +154,11 @@ function proposeAlarm(context: RpcContext, call: ServerStream, request: AlarmReq
       // This member has now applied every change of users that preceded the call.
       if (request.action === AlarmAction.GET) context.access.requireUser(call);
       const { member, writer } = context;
+      const { alarms, revision } = response;
+      const isList = request.action === AlarmAction.GET;
+      const shown = alarms.filter((one) => !isList || !isOtherDiskAlarm(one, member.id));
       writer.reset();
-      encodeAlarmResponse(writer, headerOf(member, response.revision), response.alarms);
+      encodeAlarmResponse(writer, headerOf(member, revision), alarms, shown);
       call.respond(writer.view());
     }),
     proposerOf(context, call),

@@ -296,9 +296,9 @@ export const METHODS = {
     "idempotent",
     (request: AlarmRequest) => marshal(encodeAlarmRequest, request),
     (bytes): t.AlarmResponse => {
-      const alarms = decodeAlarmResponse(bytes).map(({ memberId, alarm }) => {
-        const kind = ALARM_KINDS.find((name) => ALARM_NUMBERS[name] === alarm);
-        return { memberId, alarm: kind ?? "none" };
+      const alarms = decodeAlarmResponse(bytes).map((one) => {
+        const kind = ALARM_KINDS.find((name) => ALARM_NUMBERS[name] === one.alarm);
+        return { ...one, alarm: kind ?? "none" };
       });
       return { header: decodeHeaderOf(bytes), alarms };
     },

@@ -340,6 +340,8 @@ export interface MemberAlarm {
   readonly memberId: bigint;
   /** The type of the alarm. */
   readonly alarm: AlarmKind;
+  /** @internal Set if the other members are not affected. */
+  readonly isScoped?: boolean;
 }
 
 /** The result of listing, raising or clearing alarms. */

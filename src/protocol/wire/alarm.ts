@@ -9,6 +9,8 @@ import { type AlarmMember, type AlarmRequest, AlarmType, type ResponseHeader } f
 
 /** The tag of field 2001, a Holdfast extension that limits an alarm to one member. */
 const SCOPED_TAG = 2001 << 3;
+/** The tag of field 2001 of a response, a Holdfast extension that lists member-scoped alarms. */
+const SCOPED_ALARMS_TAG = (2001 << 3) | 2;
 /** The tag of field 2002, a Holdfast extension that marks an operator's alarm in the log. */
 const MANUAL_TAG = 2002 << 3;
 
@@ -91,34 +93,54 @@ function readAlarmMember(reader: ByteReader): AlarmMember {
   return member;
 }
 
+/**
+ * Whether the alarm says only that the disk of a member other than `id` is nearly full. etcd has no
+ * such alarm, and its tools would call the member `id` unhealthy for it.
+ */
+export function isOtherDiskAlarm({ memberId, alarm, isScoped }: AlarmMember, id: bigint): boolean {
+  return alarm === AlarmType.NOSPACE && isScoped === true && memberId !== id;
+}
+
+/**
+ * etcd's clients see `shown`, without the scope, which etcdctl would print as an unknown field. The
+ * member-scoped ones of all `alarms` follow in a field that those clients skip.
+ */
 export function encodeAlarmResponse(
   writer: ByteWriter,
   header: ResponseHeader,
   alarms: readonly AlarmMember[],
+  shown: readonly AlarmMember[] = alarms,
 ): void {
-  encodeHeaderField(writer, header); // Field 1
-  for (const alarm of alarms) {
-    writer.byte(18); // Field 2
+  const field = (tag: number, { memberId, alarm }: AlarmMember): void => {
+    writer.uint(tag);
     const mark = writer.beginMessage();
-    encodeAlarmMember(writer, alarm);
+    encodeAlarmMember(writer, { memberId, alarm });
     writer.endMessage(mark);
-  }
+  };
+  encodeHeaderField(writer, header); // Field 1
+  for (const alarm of shown) field(18, alarm); // Field 2
+  for (const alarm of alarms) if (alarm.isScoped === true) field(SCOPED_ALARMS_TAG, alarm);
 }
 
+/** Returns all alarms of a response, each with its scope. */
 export function decodeAlarmResponse(bytes: Buffer, lo = 0, hi = bytes.length): AlarmMember[] {
   const reader = new ByteReader(bytes, lo, hi);
-  const alarms: AlarmMember[] = [];
+  const keyOf = ({ memberId, alarm }: AlarmMember): string => `${memberId} ${alarm}`;
+  const shown: AlarmMember[] = [];
+  const scoped = new Map<string, AlarmMember>();
   while (reader.pos < reader.end) {
     const tag = reader.tag();
-    if (tag !== 18) {
+    if (tag !== 18 && tag !== SCOPED_ALARMS_TAG) {
       reader.skip(tag);
       continue;
     }
     const outer = reader.enter();
-    alarms.push(readAlarmMember(reader));
+    const alarm = readAlarmMember(reader);
     reader.leave(outer);
+    if (tag === 18) shown.push(alarm);
+    else scoped.set(keyOf(alarm), { ...alarm, isScoped: true });
   }
-  return alarms;
+  return [...shown.filter((alarm) => !scoped.has(keyOf(alarm))), ...scoped.values()];
 }
 
 const NAMES = new Map<number, string>(

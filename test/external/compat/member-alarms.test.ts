@@ -8,7 +8,14 @@ import { ProcessCluster, type ClusterMember } from "../../support/harness/cluste
 import { BUILT_SERIES, etcdBinaries } from "../../support/harness/etcd-binaries.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import type { AlarmRequest } from "../../support/harness/messages.ts";
-import { etcdctl, http, poll, run, temporaryDirectory } from "../../support/harness/process.ts";
+import {
+  etcdctl,
+  holdfastCommand,
+  http,
+  poll,
+  run,
+  temporaryDirectory,
+} from "../../support/harness/process.ts";
 import { field, schema } from "../../support/harness/proto.ts";
 import { checkOutRelease, skipWithoutRelease } from "../../support/harness/release.ts";
 import { skipSwapWith, swapTo } from "../../support/harness/swap.ts";
@@ -59,9 +66,12 @@ for (const series of BUILT_SERIES) {
 
     const raise = async (alarm: number) =>
       await ours.client.must(SCOPED_ALARM, { action, memberId, alarm, isScoped: true });
-    await raise(AlarmType.NOSPACE);
-    await raise(AlarmType.CORRUPT);
-    assert.equal((await ours.client.must(METHODS.alarm, {})).alarms.length, 2);
+    for (const alarm of [AlarmType.NOSPACE, AlarmType.CORRUPT]) {
+      assert.deepEqual((await raise(alarm)).alarms, [{ memberId, alarm }]);
+    }
+    assert.deepEqual((await ours.client.must(METHODS.alarm, {})).alarms, [
+      { memberId, alarm: AlarmType.CORRUPT },
+    ]);
     await assertReplicated(cluster, ours, "log");
 
     await cluster.promote(theirs);
@@ -114,6 +124,28 @@ for (const series of BUILT_SERIES) {
     assert.equal((await http(`${member.clientUrl}/health`)).status, 200);
   });
 }
+
+test("member-scoped alarm: one member's disk → etcdctl and ctl call only that member unhealthy", {
+  skip: etcdBinaries("3.7").skip,
+}, async (t) => {
+  const cluster = await ProcessCluster.start("holdfast", { members: 2, series: "3.7" });
+  t.after(() => cluster.dispose());
+  const [full, other] = [cluster.member(0), cluster.member(1)];
+  const raised = { memberId: await full.id(), alarm: AlarmType.NOSPACE };
+  await full.client.must(SCOPED_ALARM, { action, ...raised, isScoped: true });
+  const line = new RegExp(`^memberID:${raised.memberId} +alarm:NOSPACE *\n$`);
+  const theirs = (at: ClusterMember, ...args: string[]) =>
+    etcdctl(at.server, args, { series: "3.7" });
+  const { program, args: launch } = holdfastCommand();
+  const ours = (at: ClusterMember, ...args: string[]) =>
+    run(program, [...launch, "ctl", `--endpoints=${at.address}`, ...args]);
+  for (const tool of [theirs, ours]) {
+    assert.match((await tool(full, "alarm", "list")).stdout, line);
+    assert.equal((await tool(full, "endpoint", "health")).code, 1);
+    assert.equal((await tool(other, "endpoint", "health")).code, 0);
+  }
+  assert.match((await ours(other, "alarm", "list")).stdout, line);
+});
 
 test("member-scoped alarm: 0.2.0 left it in the log, and etcd joins after the upgrade → it keeps every write", {
   skip: skipUnlessLong || skipWithoutRelease("0.2.0"),

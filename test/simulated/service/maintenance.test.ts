@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
+import { fromBinary } from "@bufbuild/protobuf";
 import { Code } from "#errors";
 import {
   AlarmResponseSchema,
+  AlarmType,
+  decodeAlarmResponse,
   DefragmentRequestSchema,
   DefragmentResponseSchema,
   decodeMessage,
@@ -25,6 +28,7 @@ import {
   StatusRequestSchema,
   StatusResponseSchema,
 } from "#wire";
+import { AlarmResponseSchema as GeneratedAlarmResponseSchema } from "../../process/contract/gen/etcdserverpb/maintenance_pb.ts";
 import { Service } from "./harness.ts";
 
 const path = (name: string) => `/etcdserverpb.Maintenance/${name}`;
@@ -65,6 +69,23 @@ test("maintenance service: alarms are raised, listed, seen in status, disarmed (
   assert.deepEqual(await alarms(service, 2, 1, 8n), [], "another member's is not there");
   assert.deepEqual(await alarms(service, 2, 1, 7n), [[7n, 1]]);
   assert.equal((await service.put({ key: "k" })).code, Code.OK);
+});
+
+test("maintenance service: member-scoped alarms → etcd's clients get no extra field, and no other disk's", async () => {
+  const service = await Service.open();
+  const own = { memberId: service.member.id, alarm: AlarmType.NOSPACE, isScoped: true };
+  const corrupt = { memberId: 8n, alarm: AlarmType.CORRUPT, isScoped: true };
+  const raised = [own, { ...own, memberId: 7n }, corrupt];
+  for (const alarm of raised) {
+    await service.ok(path("Alarm"), marshal(encodeAlarmRequest, { action: 1, ...alarm }));
+  }
+  const bytes = await service.ok(path("Alarm"), alarmRequest(0, 0));
+  assert.deepEqual(new Set(decodeAlarmResponse(bytes)), new Set(raised));
+  const seen = fromBinary(GeneratedAlarmResponseSchema, bytes).alarms;
+  assert.deepEqual(
+    new Set(seen.map(({ memberID, alarm, $unknown }) => [memberID, alarm, $unknown])),
+    new Set([own, corrupt].map(({ memberId, alarm }) => [memberId, alarm, undefined])),
+  );
 });
 
 test("maintenance service: an unknown alarm action or type is refused, and the member keeps running (DV-01)", async () => {

@@ -5,6 +5,7 @@
 import { formatDuration, storePassMsMax } from "#base";
 import { type AlarmKind, type Client, isRefusal } from "#client";
 import { CliError, CliExit, countFlag, Exit } from "#cli";
+import { isOtherDiskAlarm } from "#wire";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "../endpoint-list.ts";
@@ -16,13 +17,13 @@ import {
   printHealth,
   printStatus,
 } from "../print/endpoints.ts";
-import { alarmName } from "../print/maintenance.ts";
+import { alarmName, alarmNumber } from "../print/maintenance.ts";
 
 export const endpointHealth: Command = {
   usage: "[options]",
   description:
     "An endpoint is healthy if it serves a linearizable read within --command-timeout and no\n" +
-    "alarm is active. Exits with 1 if any endpoint is unhealthy.",
+    "alarm is active, except for another member's disk. Exits with 1 if any endpoint is unhealthy.",
   examples: [{ line: "etcdctl endpoint health --cluster -w table", says: "check every member" }],
   flags: [CLUSTER_FLAG],
   run: async (context, _, flags) => {
@@ -74,8 +75,11 @@ async function alarmsAt(
   options: { endpoint: string; timeoutMs: number },
 ): Promise<string> {
   try {
-    const { alarms } = await client.maintenance.alarms("none", options);
-    return alarms.length === 0 ? "" : alarmText(alarms.map(({ alarm }) => alarm));
+    const { header, alarms } = await client.maintenance.alarms("none", options);
+    const shown = alarms.filter(
+      (one) => !isOtherDiskAlarm({ ...one, alarm: alarmNumber(one.alarm) }, header.memberId),
+    );
+    return shown.length === 0 ? "" : alarmText(shown.map(({ alarm }) => alarm));
   } catch {
     return "Unable to fetch the alarm list";
   }

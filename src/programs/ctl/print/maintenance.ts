@@ -29,7 +29,7 @@ export function alarmName(kind: AlarmKind): string {
  * The protobuf enum number of an alarm. Despite the return type, it may be a number that etcd does
  * not define, which protobuf allows.
  */
-function alarmNumber(kind: AlarmKind): 0 | 1 | 2 {
+export function alarmNumber(kind: AlarmKind): 0 | 1 | 2 {
   const found = Object.entries(AlarmType).find(([name]) => name === alarmName(kind));
   return (found?.[1] ?? 0) as 0 | 1 | 2;
 }
