@@ -4,15 +4,9 @@ import { diagnose, type Finding, type CompactionFacts } from "#runbook";
 import { type MemberRow, placeOf } from "./member-row.ts";
 import type { ClusterReport } from "./cluster-report.ts";
 
-/**
- * A member that is down may have stopped for a full disk, so a nearly used quota is no evidence.
- * Its NOSPACE alarm is blamed on the quota only from this share on.
- */
-const USED_UP_SHARE = 0.99;
-
 export function alarmFindings(clusterReport: ClusterReport, rows: readonly MemberRow[]): Finding[] {
   const about = { place: placeOf(clusterReport), ...compactionFactsOf(clusterReport) };
-  return clusterReport.alarms.flatMap(({ memberId: id, alarm }) => {
+  return clusterReport.alarms.flatMap(({ memberId: id, alarm, isScoped }) => {
     const row = rows.find((one) => one.id === id);
     if (row === undefined) {
       const name = "";
@@ -24,6 +18,7 @@ export function alarmFindings(clusterReport: ClusterReport, rows: readonly Membe
     const { report } = clusterReport.members.find((one) => one.id === id) ?? {};
     if (alarm === "NOSPACE") {
       if (report !== undefined && report.isPartial !== true) return [];
+      if (isScoped === true) return diagnose("disk-full", { name, place: about.place });
       // All members have the same data, so use a peer's quota usage if this member is down.
       const known =
         report ?? clusterReport.members.find((one) => one.report?.member?.status)?.report;
@@ -32,8 +27,9 @@ export function alarmFindings(clusterReport: ClusterReport, rows: readonly Membe
       const needsDefrag = known?.isPartial === true;
       const { dbBytes = 0, quotaBytes = 0 } = known?.member?.status ?? {};
       const share = Math.max(inUse, needsDefrag && quotaBytes > 0 ? dbBytes / quotaBytes : 0);
-      const least = report === undefined ? USED_UP_SHARE : NEARLY_USED_SHARE;
-      if (share >= least) return diagnose("quota-exceeded", { name, ...about, needsDefrag });
+      if (share >= NEARLY_USED_SHARE) {
+        return diagnose("quota-exceeded", { name, ...about, needsDefrag });
+      }
     } else if (report?.faults.some(({ member }) => member !== undefined)) return [];
     if (alarm === "CORRUPT") return diagnose("corrupt-member", { name });
     if (alarm !== "TIME_TRAVEL") return diagnose("alarm-unexplained", { name, alarm });

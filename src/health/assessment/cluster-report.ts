@@ -196,8 +196,9 @@ export const CLUSTER_REPORT = object({
   standbys: array(REPORTED_STANDBY),
   /**
    * The active alarms. `alarm` is a name such as NOSPACE. A `memberId` of "0" means all members.
+   * `isScoped` is set if the other members are not affected.
    */
-  alarms: array(object({ memberId: hexId, alarm: string })),
+  alarms: array(object({ memberId: hexId, alarm: string, isScoped: boolean.optional() })),
   /** Findings from comparing data that the cluster report omits, such as the hosts' settings. */
   findings: array(FINDING),
 });

@@ -128,8 +128,8 @@ function reportsIn({ members, standbys }: ClusterReport): number {
   return [...members, ...standbys].filter(({ report }) => report !== undefined).length;
 }
 
-function alarmRow({ memberId, alarm }: MemberAlarm): ClusterReport["alarms"][number] {
-  return { memberId: memberId.toString(16), alarm: alarm.toUpperCase() };
+function alarmRow(row: MemberAlarm): ClusterReport["alarms"][number] {
+  return { ...row, memberId: row.memberId.toString(16), alarm: row.alarm.toUpperCase() };
 }
 
 /**

@@ -357,14 +357,16 @@ test("health: NOSPACE below the quota, of a member that does not say why → no 
   assert.match(finding?.action ?? "", /check its disk/);
 });
 
-test("health: NOSPACE of a member that is down → the quota is its cause only if it is used up", async () => {
-  const causesAt = async (inUseBytes: number) => {
+test("health: NOSPACE of a member that is down → its disk if it concerns no other, else a nearly used quota", async () => {
+  const causesAt = async (inUseBytes: number, isScoped: boolean) => {
     const fakes = but("b", { state: "down" }).map((fake) => ({ ...fake, inUseBytes }));
-    const { findings } = await found(fakes, [{ memberId: 2n, alarm: "nospace" }]);
+    const { findings } = await found(fakes, [{ memberId: 2n, alarm: "nospace", isScoped }]);
     return findings.filter(({ problem }) => problem.includes("NOSPACE")).map(({ state }) => state);
   };
-  assert.deepEqual(await causesAt(900_000), ["alarm-unexplained"]);
-  assert.deepEqual(await causesAt(995_000), ["quota-exceeded"]);
+  assert.deepEqual(await causesAt(900_000, true), ["disk-full"]);
+  assert.deepEqual(await causesAt(995_000, true), ["disk-full"]);
+  assert.deepEqual(await causesAt(900_000, false), ["quota-exceeded"]);
+  assert.deepEqual(await causesAt(500_000, false), ["alarm-unexplained"]);
 });
 
 test("health: NOSPACE, and no member reports its quota → the quota is not called used up", async () => {

@@ -164,9 +164,11 @@ class MemberHealth {
       standbys,
       findingsOf: ({ name, peerUrls }, isRoot) => revocations.findingsOf(name, peerUrls, isRoot),
       alarms: () =>
-        member
-          .alarms()
-          .map((row) => ({ memberId: formatId(row.memberId), alarm: alarmName(row.alarm) })),
+        member.alarms().map((row) => ({
+          ...row,
+          memberId: formatId(row.memberId),
+          alarm: alarmName(row.alarm),
+        })),
       exchange: openExchange(options, revocations, REQUEST_TIMEOUT_MS),
       onRound: (clusterReport) => this.#onRound(clusterReport),
       clock: systemClock,
