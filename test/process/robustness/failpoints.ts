@@ -68,7 +68,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   {
     name: "raftBeforeWALRelease",
     file: "src/cluster/member/core/log/log-releaser.ts",
-    before: "await wal.purge(settings.walsMax);",
+    before: "await wal.purge(segmentsMax);",
   },
   {
     name: "beforeApplyOneConfChange",

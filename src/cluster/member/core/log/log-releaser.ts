@@ -228,16 +228,10 @@ export class LogReleaser {
     this.#running = running;
   }
 
-  /**
-   * Writes a snapshot record to the WAL, then releases the log. The store must already be durable
-   * at `point` (WL-09).
-   */
+  /** Writes a snapshot record at `point`, then releases the part of the log that is not needed. */
   async #record(point: AppliedPoint): Promise<void> {
-    const { wal, confState, settings } = this.#options;
-    await wal.saveSnapshot({ index: point.index, term: point.term, confState: confState() });
-    this.#options.logger?.info("saved snapshot", { "snapshot-index": point.index });
-    this.#snapshotIndex = point.index;
-    this.#releasable = Math.max(0, point.index - settings.snapshotCatchUpEntries);
+    await this.#saveSnapshot(point);
+    this.#releasable = Math.max(0, point.index - this.#options.settings.snapshotCatchUpEntries);
     if (this.#isDue()) await this.#release();
   }
 
@@ -246,23 +240,29 @@ export class LogReleaser {
     this.#unreadableBefore = undefined;
   }
 
-  /** Writes a snapshot record at `point`, releases the log up to `index`, and purges at once. */
+  /** Writes a snapshot record at `point`, then releases the log up to `index`, needed or not. */
   async #drop(point: AppliedPoint, index: number, segmentsMax: number): Promise<void> {
-    const { wal, storage, confState } = this.#options;
-    await wal.saveSnapshot({ index: point.index, term: point.term, confState: confState() });
-    this.#snapshotIndex = point.index;
-    this.#released = Math.max(this.#released, index);
+    await this.#saveSnapshot(point);
     this.#releasable = Math.max(this.#releasable, index);
-    storage?.release(this.#released);
-    wal.release(this.#released);
-    await wal.purge(segmentsMax);
+    await this.#release(Math.max(this.#released, index), segmentsMax);
   }
 
-  async #release(): Promise<void> {
-    const { wal, storage, settings } = this.#options;
-    this.#released = this.#unneededIndex();
-    storage?.release(this.#released);
-    wal.release(this.#released);
-    await wal.purge(settings.walsMax);
+  /** The store must already be durable at `point` (WL-09). */
+  async #saveSnapshot({ index, term }: AppliedPoint): Promise<void> {
+    const { wal, confState, logger } = this.#options;
+    await wal.saveSnapshot({ index, term, confState: confState() });
+    logger?.info("saved snapshot", { "snapshot-index": index });
+    this.#snapshotIndex = index;
+  }
+
+  async #release(
+    index = this.#unneededIndex(),
+    segmentsMax = this.#options.settings.walsMax,
+  ): Promise<void> {
+    const { wal, storage } = this.#options;
+    this.#released = index;
+    storage?.release(index);
+    wal.release(index);
+    await wal.purge(segmentsMax);
   }
 }
