@@ -143,6 +143,11 @@ export interface TimelineEvent {
   readonly detail?: string;
 }
 
+export interface Outage {
+  readonly problem: string;
+  readonly sinceMs: number;
+}
+
 export interface FleetView {
   readonly size: number;
   readonly healthyVoters: number;
@@ -361,7 +366,7 @@ export interface Calls {
   ];
   identity: [Empty, IdentityView];
   /** Finds out within three seconds whether the cluster serves. `problem` says why it does not. */
-  contact: [Empty, { problem: string | undefined }];
+  contact: [Empty, { outage: Outage | undefined }];
   cluster: [Empty, ClusterView];
   events: [Empty, { sinceMs: number; events: readonly TimelineEvent[] } & MaybeCutShort];
   fleet: [Empty, { fleet: FleetView | undefined }];

@@ -57,7 +57,7 @@ const HANDLERS: Handlers = {
     return { auth: auth.mode, user: userName, allowsWrites, hasFleet: monitor.fleet !== undefined };
   },
   identity: ({ client, userName }) => readIdentity(client, userName),
-  contact: async ({ monitor }) => ({ problem: await monitor.checkContact() }),
+  contact: async ({ monitor }) => ({ outage: await monitor.checkContact() }),
   cluster: advising(({ monitor }) => monitor.cluster()),
   events: async ({ monitor }) => {
     await monitor.refreshBriefly();

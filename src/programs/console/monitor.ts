@@ -15,7 +15,7 @@ import {
   RootNeeded,
 } from "#health-report";
 import { assessPoll, type ClusterPoll, tlsHintOf } from "#verdict";
-import type { ClusterView, FleetView, ChartSample } from "./api.ts";
+import type { ClusterView, FleetView, ChartSample, Outage } from "./api.ts";
 import {
   type ClusterState,
   clusterStateOf,
@@ -51,7 +51,11 @@ export class Monitor {
   readonly #linkBlame = new LinkBlame();
   readonly #tls: TlsOptions | undefined;
   readonly #closed = new AbortController();
-  readonly #timer = setInterval(() => void this.refresh(IDLE_PERIOD_MS), IDLE_PERIOD_MS / 3);
+  readonly #timer = setInterval(() => {
+    void this.refresh(IDLE_PERIOD_MS);
+    // A page that is opened during an outage shows when that began.
+    void this.checkContact();
+  }, IDLE_PERIOD_MS / 3);
   #samples: ChartSample[] = [];
   #last: ClusterObservation | undefined;
   #state: ClusterState | RequestRefused = new RequestRefused(
@@ -65,7 +69,10 @@ export class Monitor {
   /** The URLs that responded to the last finished poll, and to the latest one so far. */
   #responded: ReadonlyMap<string, bigint> = new Map();
   #responding: ReadonlyMap<string, bigint> = new Map();
-  #hasContact = true;
+  /** When reads began to fail. Undefined while they work. */
+  #outageMs: number | undefined;
+  /** The running check of contact, which all callers share, so that results come in order. */
+  #checking: Promise<Outage | undefined> | undefined;
   /** Aborted to drop the result of the running poll. Undefined if that replaces a dropped one. */
   #droppable: AbortController | undefined;
 
@@ -88,8 +95,14 @@ export class Monitor {
     return this.#last?.assessment.rows.flatMap(({ version }) => version ?? []) ?? [];
   }
 
-  /** Says why the cluster serves no reads, if it does not. It needs no permission. */
-  async checkContact(): Promise<string | undefined> {
+  /** Says why and since when the cluster serves no reads, if so. It needs no permission. */
+  checkContact(): Promise<Outage | undefined> {
+    return (this.#checking ??= this.#checkContact().finally(() => {
+      this.#checking = undefined;
+    }));
+  }
+
+  async #checkContact(): Promise<Outage | undefined> {
     const atMs = Date.now();
     const problem = await this.#client.cluster
       .memberList({ timeoutMs: CONTACT_TIMEOUT_MS, requireLeader: true })
@@ -98,16 +111,18 @@ export class Monitor {
         // Refused credentials are a response too. Each page reports them.
         (error: unknown) => (isAboutCredentials(error) ? undefined : refusalOf(error).message),
       );
-    if (this.#hasContact !== (problem === undefined) && !this.#closed.signal.aborted) {
-      this.#hasContact = problem === undefined;
-      this.timeline.observeService(this.#hasContact ? Date.now() : atMs, this.#hasContact);
+    const hasContact = problem === undefined;
+    if (hasContact !== (this.#outageMs === undefined) && !this.#closed.signal.aborted) {
+      this.#outageMs = hasContact ? undefined : atMs;
+      this.timeline.observeService(this.#outageMs ?? Date.now(), hasContact);
       // Replace a running poll, which would mix what was before and after. Keep one that is a
       // replacement itself, so that some poll ends even if contact comes and goes.
       if (this.#refreshing === undefined) this.#startPoll(new AbortController());
       else if (this.#droppable !== undefined) this.#startPoll(undefined);
     }
+    if (hasContact) return undefined;
     // A failed poll knows more, such as that a TLS flag is missing.
-    return problem && (this.failure?.message ?? problem);
+    return { problem: this.failure?.message ?? problem, sinceMs: this.#outageMs ?? atMs };
   }
 
   /** Polls the cluster, unless the last poll is less than `ageMsMax` old. Never rejects. */

@@ -264,6 +264,10 @@ describe("console under failures", { skip: SKIP }, () => {
     await page.unroute("**/api/contact");
     await lost("the cluster");
     assert.equal(await banner(), atFirst);
+    const later = await browser.newPage();
+    await later.goto(url);
+    assert.equal(await later.getByText("No contact with the cluster since").textContent(), atFirst);
+    await later.close();
     await screenshot(page, "no-quorum-keys");
     await visitAll(() => lost("the cluster"));
     await follow("Events");

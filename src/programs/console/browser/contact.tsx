@@ -1,4 +1,5 @@
 /** Knows whether the browser reaches the console's server, and whether that reaches the cluster. */
+import type { Outage } from "../api.ts";
 import { type CallError, call, pause } from "./client.tsx";
 import { clockText } from "./format.tsx";
 import { Prose } from "./parts.tsx";
@@ -9,8 +10,8 @@ const PERIOD_MS = 750;
 const TIMEOUT_MS = 3_500;
 
 interface Contact {
-  readonly lost?: { readonly peer: string; readonly problem: string; readonly sinceMs: number };
-  /** When the outage began. It stays the same if the peer that is lost changes. */
+  readonly lost?: Outage & { readonly peer: string };
+  /** When this page lost contact. It stays the same if the peer that is lost changes. */
   readonly outageMs?: number;
   /** When contact was last lost or regained. Data that was asked for earlier is out of date. */
   readonly changedMs: number;
@@ -21,21 +22,21 @@ export const contact = new Shared<Contact>({ changedMs: 0 });
 export async function keepContact(): Promise<never> {
   for (;;) {
     const askedMs = Date.now();
-    const { peer, problem } = await call("contact", {}, { timeoutMs: TIMEOUT_MS }).then(
-      (response) => ({ ...response, peer: "the cluster" }),
-      // A refusal means that the session has ended, for which the login form is shown.
-      (error: CallError) => ({
-        peer: "the console",
-        problem: error.isUnanswered ? error.message : undefined,
-      }),
+    const { lost: before, outageMs = askedMs } = contact.value;
+    const lost = await call("contact", {}, { timeoutMs: TIMEOUT_MS }).then(
+      ({ outage }) => outage && { ...outage, peer: "the cluster" },
+      (error: CallError) => {
+        // A refusal means that the session has ended, for which the login form is shown.
+        if (!error.isUnanswered) return undefined;
+        const peer = "the console";
+        const sinceMs = before?.peer === peer ? before.sinceMs : askedMs;
+        return { peer, problem: error.message, sinceMs };
+      },
     );
-    const { outageMs = askedMs } = contact.value;
-    const sinceMs = peer === "the cluster" ? outageMs : askedMs;
-    const lost = problem === undefined ? undefined : { peer, problem, sinceMs };
-    if (lost?.peer !== contact.value.lost?.peer) {
+    if (lost?.peer !== before?.peer) {
       contact.value = { ...(lost && { lost, outageMs }), changedMs: Date.now() };
-    } else if (lost !== undefined && contact.value.lost !== undefined) {
-      contact.value = { ...contact.value, lost: { ...contact.value.lost, problem: lost.problem } };
+    } else if (lost !== undefined) {
+      contact.value = { ...contact.value, lost };
     }
     await pause(PERIOD_MS);
   }
