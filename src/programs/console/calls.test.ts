@@ -6,7 +6,7 @@ test("console: commands in findings and in the fleet's plan → they name the en
   const text = "run `holdfast ctl fleet drain a`";
   const monitor = {
     cluster: async () => ({ findings: [{ action: text }] }),
-    fleet: { plan: { text } },
+    currentFleet: async () => ({ plan: { text } }),
   };
   for (const name of ["cluster", "fleet"]) {
     const view = await dispatch(name, { monitor, client: { endpoints: ["a:1", "b:1"] } });

@@ -65,7 +65,7 @@ const HANDLERS: Handlers = {
     const omitted = failure && `The console cannot observe the cluster now. ${failure.message}`;
     return { sinceMs, events: timeline.events, omitted };
   },
-  fleet: advising(({ monitor }) => monitor.cluster().then(() => ({ fleet: monitor.fleet }))),
+  fleet: advising(async ({ monitor }) => ({ fleet: await monitor.currentFleet() })),
   list: ({ client, fields }) => listKeys(client, fields),
   search: ({ client, fields }) => searchKeys(client, fields),
   count: ({ client, fields }) => countKeys(client, fields),

@@ -64,3 +64,12 @@ test("Monitor: outages begin and end while no page is open → a page gets the s
   state.hasQuorum = true;
   assert.equal(await monitor.checkContact(), undefined);
 });
+
+test("Monitor: a fleet's hosts stop responding with its status → unavailable, not without agents", async (t) => {
+  const { monitor } = setUp(t);
+  assert.equal(await monitor.currentFleet(), undefined);
+  const plan = { state: "steady", text: "" };
+  monitor.fleet = { size: 3, healthyVoters: 3, standbys: 0, plan, hosts: [], events: [] };
+  await monitor.refresh(0);
+  await assert.rejects(monitor.currentFleet(), { kind: "unavailable" });
+});

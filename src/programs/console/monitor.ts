@@ -56,6 +56,8 @@ export class Monitor {
     // A page that is opened during an outage shows when that began.
     void this.checkContact();
   }, IDLE_PERIOD_MS / 3);
+  /** Whether `fleet` is from an earlier poll, because no host responded to the last request. */
+  #isFleetStale = false;
   #samples: ChartSample[] = [];
   #last: ClusterObservation | undefined;
   #state: ClusterState | RequestRefused = new RequestRefused(
@@ -179,6 +181,13 @@ export class Monitor {
     return { ...this.#state, samples: this.#samples };
   }
 
+  async currentFleet(): Promise<FleetView | undefined> {
+    await this.cluster();
+    if (!this.#isFleetStale) return this.fleet;
+    const text = "No host responds with the fleet's status. Check that the agents are running.";
+    throw new RequestRefused("unavailable", text);
+  }
+
   /**
    * Fetches load statistics on demand. They are not polled in the background, because each member
    * stores its own recent statistics.
@@ -230,7 +239,7 @@ export class Monitor {
     }
     this.#last = now;
     this.#responded = responders;
-    this.#state = clusterStateOf(now, this.fleet);
+    this.#state = clusterStateOf(now, this.#isFleetStale ? undefined : this.fleet);
   }
 
   /**
@@ -244,7 +253,11 @@ export class Monitor {
       const { status, body } = await this.#get(`${url}/fleet/status`);
       return status === 200 ? (JSON.parse(body) as FleetView) : undefined;
     });
-    this.fleet = (await Promise.allSettled(pages))
+    const results = await Promise.allSettled(pages);
+    const isSilent = results.every(({ status }) => status === "rejected");
+    this.#isFleetStale = isSilent && this.fleet !== undefined;
+    if (isSilent) return;
+    this.fleet = results
       .map((page) => (page.status === "fulfilled" ? page.value : undefined))
       .find((fleet) => Array.isArray(fleet?.hosts) && Array.isArray(fleet.events));
     if (this.fleet !== undefined) this.timeline.addFleet(this.fleet);

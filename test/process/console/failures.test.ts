@@ -27,9 +27,11 @@ const PAGES = {
   Events: "in term",
   Leases: "migrate",
   Users: "Roles",
+  Fleet: "No fleet",
   Guards: "No guards",
   Subnets: "No subnets",
 };
+const OPEN_FLEET = `history.pushState(null, "", "/fleet"), dispatchEvent(new PopStateEvent("popstate"))`;
 
 describe("console under failures", { skip: SKIP }, () => {
   let cluster: ProcessCluster;
@@ -52,7 +54,8 @@ describe("console under failures", { skip: SKIP }, () => {
   };
   const visitAll = async (check: (name: string, text: string) => Promise<unknown>) => {
     for (const [name, text] of Object.entries(PAGES)) {
-      await follow(name);
+      // Without agents, the navigation has no link to this page.
+      await (name === "Fleet" ? page.evaluate(OPEN_FLEET) : follow(name));
       await see(name, "h1");
       await check(name, text);
     }
@@ -307,7 +310,12 @@ describe("console under failures", { skip: SKIP }, () => {
     await page.getByLabel("Password").fill("ann-secret");
     await press("Log in");
     await see("ann", "header");
-    const texts = { Cluster: "Members", Events: "observed since", Leases: "jobs/nightly" };
+    const texts = {
+      Cluster: "Members",
+      Events: "observed since",
+      Leases: "jobs/nightly",
+      Fleet: PAGES.Fleet,
+    };
     await visitAll(async (name) => {
       await see(texts[name] ?? "Permission denied", "main");
       await screenshot(page, `limited-${name}`);
