@@ -56,8 +56,7 @@ export async function keepOtherStore(disk: Disk, root: string): Promise<string |
   if (sequence === undefined || (await findEtcdStore(disk, root)) !== "link") return undefined;
   const identity = await disk.identify?.(path);
   if (identity === (await disk.identify?.(storeFileOf(store, sequence)))) return undefined;
-  let aside = `${snapshots}/${entryName("otherStore")}`;
-  while (await disk.exists(aside)) aside += "+";
+  const aside = await freePath(disk, `${snapshots}/${entryName("otherStore")}`);
   await beginRenames(disk, root);
   await disk.rename(path, aside);
   return aside;
@@ -114,9 +113,7 @@ export async function guardAgainstEtcd(disk: Disk, root: string): Promise<void> 
   if (found === "file") {
     // Move etcd's database file aside. It was created when etcd was started on Holdfast data that
     // had no guard.
-    let aside = `${snapshots}/${entryName("strayEtcdStore")}`;
-    while (await disk.exists(aside)) aside += "+";
-    await disk.rename(path, aside);
+    await disk.rename(path, await freePath(disk, `${snapshots}/${entryName("strayEtcdStore")}`));
   }
   // The README is written last, so a guard that has one is already durable.
   const isWhole = found === "link" || (found === "guard" && (await disk.exists(`${path}/README`)));
@@ -156,6 +153,12 @@ export async function endRenames(disk: Disk, root: string): Promise<void> {
   if (!(await disk.exists(path)) || (await isDirectory(disk, path))) return;
   await disk.remove(path);
   await disk.syncDirectory(root);
+}
+
+async function freePath(disk: Disk, wanted: string): Promise<string> {
+  let path = wanted;
+  while (await disk.exists(path)) path += "+";
+  return path;
 }
 
 async function isDirectory(disk: Disk, path: string): Promise<boolean> {
