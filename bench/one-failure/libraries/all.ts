@@ -1,7 +1,7 @@
 /** How each library is built and started. */
 import assert from "node:assert/strict";
-import { homedir } from "node:os";
 import { join } from "node:path";
+import { CACHE } from "../../../test/support/harness/cache.ts";
 import { goProgram } from "../../../test/support/harness/go-program.ts";
 import { jetcdDirectory } from "../../../test/support/harness/jetcd.ts";
 import { run } from "../../../test/support/harness/process.ts";
@@ -53,8 +53,7 @@ export const LIBRARIES: Readonly<Record<Row["library"], () => Promise<Connect>>>
     return withLibrary("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", path, "Jetcd");
   },
   async grpcio() {
-    const cache = process.env.XDG_CACHE_HOME || join(homedir(), ".cache");
-    const python = process.env.PYTHON ?? join(cache, "holdfast/tools/grpcio/bin/python");
+    const python = process.env.PYTHON ?? join(CACHE, "tools/grpcio/bin/python");
     await mustRun(python, "-c", "import grpc");
     return withChannel(python, join(PROGRAMS, "grpc-channel.py"));
   },

@@ -1,12 +1,11 @@
 /** Empty Debian root file systems from debootstrap, cached between runs. */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
+import { CACHE } from "../../support/harness/cache.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 
 const SUITE = "bookworm";
-const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "holdfast");
 
 const PACKAGES = {
   /** Only the packages that Debian marks as required. */

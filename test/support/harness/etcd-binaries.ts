@@ -5,9 +5,9 @@
  * directory that all checkouts on a machine share. 3.4 is Debian's package.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { CACHE } from "./cache.ts";
 
 /** The release series that have a Go module in test/etcd/. */
 export const BUILT_SERIES = ["3.5", "3.6", "3.7", "3.8"] as const;
@@ -52,8 +52,7 @@ export function pinnedVersion(series: BuiltSeries): string {
 
 /** The cache directory for the binaries of an etcd release series. It may not exist yet. */
 export function binaryDirectory(series: BuiltSeries): string {
-  const cache = process.env.XDG_CACHE_HOME || join(homedir(), ".cache");
-  return join(cache, "holdfast", "etcd", pinnedVersion(series));
+  return join(CACHE, "etcd", pinnedVersion(series));
 }
 
 export function etcdBinaries(series: EtcdSeries = COMPARED_SERIES): EtcdBinaries {

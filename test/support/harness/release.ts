@@ -2,8 +2,8 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
+import { CACHE } from "./cache.ts";
 import { ROOT } from "./process.ts";
 
 /** Commits by version, oldest first. */
@@ -70,6 +70,5 @@ export function releasedFile(release: Release, path: string): string {
 
 /** A place to build a release. In the checkout, its compiler would find our packages' types. */
 export function buildDirectoryOf(release: Release, purpose: string): string {
-  const cache = process.env.XDG_CACHE_HOME || join(homedir(), ".cache");
-  return join(cache, "holdfast", "releases", `${RELEASES[release]}-${purpose}`);
+  return join(CACHE, "releases", `${RELEASES[release]}-${purpose}`);
 }
