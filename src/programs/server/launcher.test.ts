@@ -13,6 +13,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
+import manifest from "../../../package.json" with { type: "json" };
 
 const LAUNCHER = fileURLToPath(new URL("../../../bin/holdfast", import.meta.url));
 const PROGRAM = "console.log(process.pid, process.argv.slice(2).join('|'), process.cwd());\n";
@@ -79,12 +80,18 @@ test("launcher: uses Node.js from PATH if the package has none, and rejects one 
   const launcher = join(root, "bin", "holdfast");
   const old = join(root, "old");
   mkdirSync(old);
-  for (const version of ["v8.1.0", "v18.20.0", "v24.21.0", "v26.9.0", "v26.13.1"]) {
+  const under = (version: string) => {
     writeFileSync(join(old, "node"), `#!/bin/sh\necho ${version}\n`, { mode: 0o755 });
-    const { status, err } = call(launcher, [], { path: `${old}:/usr/bin:/bin` });
+    return call(launcher, [], { path: `${old}:/usr/bin:/bin` });
+  };
+  const oldest = manifest.engines.node.replace(">=", "");
+  const justBefore = oldest.replace(/\d+$/, (minor) => `${Number(minor) - 1}.1`);
+  for (const version of ["v8.1.0", "v18.20.0", "v24.21.0", "v26.9.0", `v${justBefore}`]) {
+    const { status, err } = under(version);
     assert.equal(status, 1);
-    assert.equal(err, `holdfast: Node.js 26.14 or newer must be on PATH, but found ${version}`);
+    assert.equal(err, `holdfast: Node.js ${oldest} or newer must be on PATH, but found ${version}`);
   }
+  assert.equal(under(`v${oldest}.0`).status, 0);
   const onPath = call(launcher, ["x"], { path: `${dirname(process.execPath)}:/usr/bin:/bin` });
   assert.match(onPath.out, /^\d+ x /);
 });
