@@ -71,6 +71,14 @@ export class Inflights {
     this.#head = 0;
   }
 
+  /** Whether a message in flight ends at `index`. */
+  hasEnd(index: number): boolean {
+    for (let at = 0; at < this.#count; at += 1) {
+      if (this.#indexes[(this.#head + at) % this.#indexes.length] === index) return true;
+    }
+    return false;
+  }
+
   /** Frees all messages whose last index is at most `index`. */
   freeUpTo(index: number): void {
     while (this.#count > 0 && (this.#indexes[this.#head] as number) <= index) {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { emptyRaftMessage, MessageType } from "#wire";
-import { newLeader } from "../../../test/support/fixtures/raft-small-cluster.ts";
+import { newLeader, type SmallCluster } from "../../../test/support/fixtures/raft-small-cluster.ts";
 
 // The response (term 2, index 0) reaches the leader while it is still probing that follower, and
 // must not be read as "my log is empty".
@@ -75,25 +75,35 @@ test("Raft: a probe whose answer is late is repeated without the backlog, which 
   assert.equal(cluster.node(2n).raft.log.lastIndex(), cluster.node(1n).raft.log.lastIndex());
 });
 
-/** Reproduces an entry of docs/known-issues.md: the backlog should be sent once. */
-test("Raft: rejections of earlier appends arrive late → each makes the leader send the backlog again", () => {
+/** Member 2 has rejected three late appends, and what the leader sent in response is held. */
+function withLateRejections(): SmallCluster {
   const cluster = newLeader({});
   cluster.holds = ({ to, type }) => to === 2n && type === MessageType.APP;
-  for (let count = 0; count < 20; count += 1) {
-    cluster.propose(1n, "x".repeat(10_000));
-    cluster.settle();
-  }
+  for (let count = 0; count < 20; count += 1) cluster.propose(1n, "x".repeat(10_000));
   // The last appends overtake the others, as when they take another connection.
   const overtaking = cluster.held.filter(({ entries }) => entries.length > 0).slice(-3);
   cluster.held.length = 0;
-  const lastIndex = cluster.node(1n).raft.log.lastIndex();
   for (const append of overtaking) {
     cluster.node(2n).step(append);
     cluster.settle();
-    // The probe that follows the rejection arrives, but the backlog is still on the slow link.
-    cluster.node(2n).step(cluster.held.pop());
+    // A probe that follows the rejection arrives, but the backlog is still on the slow link.
+    if (cluster.held.at(-1)?.entries.length === 1) cluster.node(2n).step(cluster.held.pop());
     cluster.settle();
   }
+  return cluster;
+}
+
+test("Raft: rejections of earlier appends arrive late → the leader sends the backlog once", () => {
+  const cluster = withLateRejections();
+  const lastIndex = cluster.node(1n).raft.log.lastIndex();
   const copies = cluster.held.filter(({ entries }) => entries.at(-1)?.index === lastIndex);
-  assert.equal(copies.length, 3);
+  assert.equal(copies.length, 1);
+});
+
+test("Raft: the backlog is lost after late rejections → the next heartbeat has it sent again", () => {
+  const cluster = withLateRejections();
+  cluster.holds = () => false;
+  cluster.tick(1n, 1);
+  cluster.settle();
+  assert.deepEqual(cluster.log(2n), cluster.log(1n));
 });

@@ -40,6 +40,7 @@ test("Progress: a stale rejection is ignored while probing or replicating", () =
   const replicate = replicating(7);
   replicate.sent(3, 10);
   assert.equal(replicate.stepBack(7, 2), false);
+  assert.equal(replicate.stepBack(9, 7), false, "no append since the probe follows index 9");
   assert.equal(replicate.next, 11);
   const probe = new Progress({ ...OPTIONS, next: 10 });
   assert.equal(probe.stepBack(3, 2), false);
@@ -55,7 +56,7 @@ test("Progress: a rejection lowers next to the hint, but keeps it above match", 
   assert.equal(probe.next, 4);
   const replicate = replicating(7);
   replicate.sent(3, 10);
-  assert.equal(replicate.stepBack(9, 8), true);
+  assert.equal(replicate.stepBack(10, 8), true);
   assert.equal(replicate.next, 8);
 });
 
@@ -91,7 +92,7 @@ test("Progress: a commit index is resent only after a rejection lowers the follo
   assert.equal(progress.canRaiseCommit(9), true);
   progress.sentCommit = 9;
   assert.equal(progress.canRaiseCommit(9), false);
-  progress.stepBack(9, 7);
+  progress.stepBack(10, 7);
   assert.equal(progress.sentCommit, 7);
 });
 

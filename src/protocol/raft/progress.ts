@@ -151,7 +151,10 @@ export class Progress {
    */
   stepBack(rejected: number, hint: number): boolean {
     if (this.state === "replicate") {
-      if (rejected <= this.#match) return false;
+      // Each append since the last probe follows `match` or a message in flight. Any other was sent
+      // before that probe, so its entries have been sent again already. etcd sends them once more
+      // for each such rejection, which can keep a slow link busy for several times as long.
+      if (rejected <= this.#match || !this.inflights.hasEnd(rejected)) return false;
       this.#next = this.#match + 1;
     } else {
       if (this.#next - 1 !== rejected) return false;
