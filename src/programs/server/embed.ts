@@ -2,7 +2,7 @@ import { isTlsUrl } from "#base";
 import type { Client, ClientOptions } from "#client";
 import { refuseSurplus } from "#client/arguments";
 import { holdingTimers, systemTimers } from "#host";
-import { SILENT_LOGGER, waitAtMost } from "#io";
+import { SILENT_LOGGER, type Timers, waitAtMost } from "#io";
 import { findingText } from "#runbook";
 import { checkBackupFlags } from "./config/backup-checks.ts";
 import { embeddedConfigOf, readStartOptions, type StartMemberOptions } from "./embed-settings.ts";
@@ -64,12 +64,12 @@ export async function startEmbedded(options: StartMemberOptions): Promise<Embedd
   }
 }
 
-function asGuest(member: DiagnosedMember): EmbeddedMember {
+export function asGuest(member: DiagnosedMember, timers: Timers = systemTimers): EmbeddedMember {
   const clients: Client[] = [];
   const stuck = Promise.withResolvers<Error>();
   // The server stays up with such a fault, so that `holdfast health` can report it to an operator.
   let polls = 0;
-  const poll = systemTimers.every(FAULT_POLL_MS, () => {
+  const poll = timers.every(FAULT_POLL_MS, () => {
     const fault = member.faults().find(({ isBlocking }) => isBlocking);
     polls = fault === undefined ? 0 : polls + 1;
     if (fault?.state === "data-directory-lost" || (fault && polls > REPAIR_POLLS_MAX)) {
