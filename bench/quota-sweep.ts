@@ -42,7 +42,7 @@ console.log("value bytes\tquota / etcd's\tfile / etcd's\tfile / quota used");
 for (const valueBytes of flags.sizes.split(",").map(Number)) {
   const theirs = (await measure("etcd", valueBytes))(FILE);
   const ours = await measure("holdfast", valueBytes);
-  const [used, file] = [ours("holdfast_backend_quota_used_bytes"), ours(FILE)];
+  const [used, file] = [ours("holdfast_server_quota_backend_used_bytes"), ours(FILE)];
   const ratios = [used / theirs, file / theirs, file / used];
   console.log([valueBytes, ...ratios.map((ratio) => ratio.toFixed(3))].join("\t"));
 }

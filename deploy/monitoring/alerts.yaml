@@ -165,7 +165,7 @@ groups:
           description: Writes may be rejected. Run holdfast health, which shows the alarm and how to clear it.
       - alert: HoldfastQuotaNear
         expr: >-
-          (holdfast_backend_quota_used_bytes or etcd_mvcc_db_total_size_in_use_in_bytes)
+          (holdfast_server_quota_backend_used_bytes or etcd_mvcc_db_total_size_in_use_in_bytes)
           / etcd_server_quota_backend_bytes > 0.8
           unless on (job, instance) holdfast_replica_lag_seconds
         for: 10m

@@ -53,7 +53,7 @@ function serverMetrics({ member, serverVersion }: MemberMetricsOptions): MetricS
       () => member.status().quotaBytes,
     ),
     gauge(
-      "holdfast_backend_quota_used_bytes",
+      "holdfast_server_quota_backend_used_bytes",
       "What counts toward the storage quota: the records, without the unused parts of their pages.",
       () => member.status().quotaUsedBytes,
     ),

@@ -29,7 +29,7 @@ import type {
   CompactOptions,
   DeleteOptions,
   DeleteResponse,
-  FencedOptions,
+  FenceOptions,
   GetOptions,
   HeaderResponse,
   NewValue,
@@ -208,7 +208,7 @@ export class Kv {
 limitArguments("kv", Kv.prototype, { counts: { increment: 3 } });
 
 /** Sends a write. If a fence refuses its repetition, the first attempt may still have passed. */
-function fenced<O extends FencedOptions, R>(
+function fenced<O extends FenceOptions, R>(
   options: O,
   send: (options: O) => Promise<R>,
 ): Promise<R> {

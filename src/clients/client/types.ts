@@ -44,7 +44,7 @@ export interface WriteOptions extends CallOptions {
 }
 
 /** Options of the calls that write keys. */
-export interface FencedOptions extends WriteOptions {
+export interface FenceOptions extends WriteOptions {
   /**
    * The `fence` of a lock or leadership. The write happens only while that is held, and otherwise
    * rejects with {@link LockLostError}. If the response is lost, it rejects with
@@ -154,7 +154,7 @@ export interface IncarnationOptions extends CallOptions {
 /** Options of {@link Kv.get}. */
 export interface GetOptions extends GetRequest, IncarnationOptions {}
 /** Options of {@link Kv.put}. */
-export interface PutOptions extends PutRequest, FencedOptions {
+export interface PutOptions extends PutRequest, FenceOptions {
   /**
    * Deletes the key after this time, unless it is put again. The key gets a lease of its own; a
    * lease that the key no longer uses is revoked or expires. If the response is lost, the put
@@ -163,9 +163,9 @@ export interface PutOptions extends PutRequest, FencedOptions {
   readonly ttlSeconds?: number | undefined;
 }
 /** Options of {@link Kv.delete}. */
-export interface DeleteOptions extends DeleteRequest, FencedOptions {}
+export interface DeleteOptions extends DeleteRequest, FenceOptions {}
 /** Options of {@link Kv.commit} and {@link TxnBuilder.commit}. */
-export interface CommitOptions extends FencedOptions, IncarnationOptions {}
+export interface CommitOptions extends FenceOptions, IncarnationOptions {}
 /** Options of {@link Kv.compact}. */
 export interface CompactOptions extends WriteOptions {
   /** Waits until the compacted revisions are removed from the database file. */
@@ -176,7 +176,7 @@ export interface CompactOptions extends WriteOptions {
 export type NewValue = Bytes | null | undefined;
 
 /** Options of {@link Kv.update} and {@link Kv.increment}. */
-export interface UpdateOptions extends FencedOptions {
+export interface UpdateOptions extends FenceOptions {
   /**
    * No new attempt begins after this time. Each request within an attempt also gets this full
    * timeout, so that a write is not abandoned just after it was sent. So does the update function:

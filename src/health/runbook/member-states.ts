@@ -333,7 +333,7 @@ export const MEMBER_STATES = {
    * A member's data directory is a copy, which may lack writes that the member has acknowledged.
    * See [Move or copy a member](docs/operating/one-member.md#move-or-copy-a-member).
    */
-  "copied-directory": related(
+  "data-directory-copied": related(
     { explains: ["outage"] },
     ({ name, missing, path }: Facts<{ missing: readonly string[]; path: string }>) =>
       warning(

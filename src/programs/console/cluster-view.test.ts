@@ -94,7 +94,7 @@ test("cluster view: a full store → says that puts are refused, and not that it
 });
 
 test("cluster view: the quota's use → what the quota counts, and not the file", () => {
-  const page = "etcd_mvcc_db_total_size_in_bytes 900\nholdfast_backend_quota_used_bytes 300";
+  const page = "etcd_mvcc_db_total_size_in_bytes 900\nholdfast_server_quota_backend_used_bytes 300";
   const { members } = clusterStateOf(observation(0, page), undefined);
   assert.equal(members[0]?.quotaUsedBytes, 300);
 });

@@ -67,7 +67,7 @@ export function clusterStateOf(
         quotaBytes: status?.quotaBytes || metrics?.value("etcd_server_quota_backend_bytes"),
         quotaUsedBytes:
           status?.quotaUsedBytes ??
-          metrics?.value("holdfast_backend_quota_used_bytes") ??
+          metrics?.value("holdfast_server_quota_backend_used_bytes") ??
           status?.inUseBytes,
         certificateExpiresMs: known.length === 0 ? undefined : Math.min(...known) * 1000,
       };

@@ -88,7 +88,7 @@ test("copied directory: it is old, and the informed peer is down → no leader u
 
 test("copied directory: moved to a new disk while a member is down → waits, until the file is deleted", async (t) => {
   const { cluster, start, leader, a } = await clusterOf(t, 5);
-  await prove(observe(cluster), "copied-directory", {
+  await prove(observe(cluster), "data-directory-copied", {
     cause() {
       leader.crash();
       a.crash();

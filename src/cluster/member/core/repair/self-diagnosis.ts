@@ -75,7 +75,7 @@ export class SelfDiagnosis {
     if (awaited === undefined) return undefined;
     const missing = awaited.ids.map((id) => this.#nameOf(id));
     if (awaited.reason === "copy")
-      return diagnose("copied-directory", { name, missing, path: awaited.path });
+      return diagnose("data-directory-copied", { name, missing, path: awaited.path });
     if (awaited.reason === "bootstrap") return diagnose("bootstrap-pending", { name, missing });
     return diagnose("rollback-check-pending", { name, place, missing });
   }
