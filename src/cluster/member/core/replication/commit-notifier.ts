@@ -1,7 +1,9 @@
 /**
  * Decides when the leader sends its commit index to followers. Normally it first responds to its
  * own clients. It sends the index at once if a follower's client is waiting. For a configuration
- * change, it waits until the commit index is durable.
+ * change, it waits until the commit index is durable. Otherwise one of two voters could be removed
+ * and exit, while the other loses power and forgets the commit. That one would restart believing
+ * that there are two voters, and could never be elected.
  *
  * The index goes to all followers together. Sending it first to the follower that forwarded the
  * write helps only where members share cores, and delays the other followers' watches.
