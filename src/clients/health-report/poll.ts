@@ -76,7 +76,7 @@ async function fetchAnswers(
   const unlisted = endpoints.filter((url) => !urls.includes(url));
   const [asked, others, clusters, alarms] = await Promise.all([
     Promise.all(members.map((member) => pollMember(reader, member, listed))),
-    Promise.all(unlisted.map((url) => askOther(reader, url))),
+    Promise.all(unlisted.map((url) => askOther(reader, url, listed))),
     Promise.all(endpoints.length > 1 ? endpoints.map((url) => clusterAt(reader, url)) : []),
     Promise.any([...urls, ...unlisted].map((url) => reader.alarms(url))).catch(() => undefined),
   ]);
@@ -194,13 +194,39 @@ async function pollElsewhere(
   return await pollMember(reader, { ...member, clientUrls: [url] }, listed);
 }
 
-async function askOther(reader: ClusterReader, url: string): Promise<OtherEndpoint> {
-  const { clusterReport } = await fetchClusterReport(reader, url);
-  if (clusterReport === undefined || hasLeader(clusterReport))
-    return { url, clusterReport, faults: [] };
+async function askOther(
+  reader: ClusterReader,
+  url: string,
+  listed: Listed,
+): Promise<OtherEndpoint> {
+  const fetched = await fetchClusterReport(reader, url);
+  const { clusterReport } = fetched;
+  if (clusterReport === undefined)
+    return { url, clusterReport, faults: [], stray: await strayAt(reader, url, fetched, listed) };
+  if (hasLeader(clusterReport)) return { url, clusterReport, faults: [] };
   // Ignore a failure: the member may have stopped since it returned its cluster report.
   const text = await fetchDetails(reader.get, url).catch(() => "");
   return { url, clusterReport, faults: parseSelfReport(text)?.faults ?? [] };
+}
+
+/** Tells a former etcd member, which has no cluster report, from an endpoint that is down. */
+async function strayAt(
+  reader: ClusterReader,
+  url: string,
+  { absence, error }: Fetched & { clusterReport?: undefined },
+  { clusterId, members }: Listed,
+): Promise<OtherEndpoint["stray"]> {
+  if (absence.kind === "old") {
+    const { header } = (await reader.status(url).catch(() => undefined)) ?? {};
+    const isListed = members.some(({ id }) => id === header?.memberId);
+    return header?.clusterId === clusterId && !isListed ? "removed" : undefined;
+  }
+  // Until its first leader, etcd accepts connections but answers nothing. A cluster report may
+  // only be slow, so confirm that with a page that waits for no peer.
+  const hangs = (failure: unknown): boolean =>
+    codeOf(failure) === "ETIMEDOUT" && (failure as { isConnected?: boolean }).isConnected === true;
+  const isHung = hangs(error) && (await fetchDetails(reader.get, url).then(() => false, hangs));
+  return isHung ? "hung" : undefined;
 }
 
 /**

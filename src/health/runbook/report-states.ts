@@ -47,17 +47,25 @@ export const REPORT_STATES = {
         : "check the firewall, and its --listen-client-urls and --advertise-client-urls",
     ),
   /**
-   * An endpoint belongs to a member that was removed from the cluster while it was disconnected.
+   * An endpoint belongs to a member that was removed from the cluster while it was disconnected, or
+   * accepts connections without answering, as a former etcd member does after a restart.
    */
   "endpoint-removed": related(
     { kind: "other-cluster", explains: ["absence"] },
-    ({ url }: Facts<{ url: string; hosts: readonly string[] }>) =>
-      warning(
-        `the member at ${url} was removed from the cluster, and still runs`,
-        "its clients cannot write, and their serializable reads are stale",
-        "check the network between its peer URL and the other members, or stop it and take it " +
-          "out of the clients' endpoints",
-      ),
+    ({ url, isHung }: Facts<{ url: string; hosts: readonly string[]; isHung?: boolean }>) =>
+      isHung === true
+        ? warning(
+            `${url} is no member's client URL, and accepts connections but does not answer, as ` +
+              "a former etcd member without a leader does",
+            "its clients hang",
+            "stop what runs there, and take it out of the clients' endpoints",
+          )
+        : warning(
+            `the member at ${url} was removed from the cluster, and still runs`,
+            "its clients cannot write, and their serializable reads are stale",
+            "check the network between its peer URL and the other members, or stop it and take " +
+              "it out of the clients' endpoints",
+          ),
   ),
   /** Some findings are not shown, because only the `root` role may read them. */
   "findings-hidden": ({ count }: Facts<{ count: number }>) =>

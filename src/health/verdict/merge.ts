@@ -17,6 +17,8 @@ export interface OtherEndpoint {
    * report, so this is the only way to detect it.
    */
   readonly faults: readonly Finding[];
+  /** Without a cluster report: a removed member responds there, or a server that never answers. */
+  readonly stray?: "removed" | "hung" | undefined;
 }
 
 export interface Answers {
@@ -44,14 +46,16 @@ export function mergeAnswers(answers: Answers): ClusterReport {
   );
   const removed = all.filter((clusterReport) => !clusterReports.includes(clusterReport));
   const members = polls.map((poll) => mergedMember(poll, polls, clusterReports));
+  const standbys = mergedStandbys(current, clusterReports);
+  const areAllFound = [...members, ...standbys].every(({ report }) => report !== undefined);
   return {
     members,
-    standbys: mergedStandbys(current, clusterReports),
+    standbys,
     alarms: alarms?.map(alarmRow) ?? clusterReports[0]?.alarms ?? [],
     findings: [
       ...splitFindings(answers, members),
       ...(clusterReports[0]?.findings ?? []),
-      ...others.flatMap((other) => endpointFindings(other, removed)),
+      ...others.flatMap((other) => endpointFindings(other, removed, areAllFound)),
       ...polls.flatMap((poll, at) => reachFindings(poll, members[at] as ReportedMember, expected)),
       ...answers.closedStandbys.map(({ name, url, absence }) =>
         absence.kind === "tls"
@@ -108,9 +112,13 @@ function splitFindings(answers: Answers, members: readonly ReportedMember[]): Fi
 }
 
 function endpointFindings(
-  { url, clusterReport, faults }: OtherEndpoint,
+  { url, clusterReport, faults, stray }: OtherEndpoint,
   removed: readonly ClusterReportPage[],
+  areAllFound: boolean,
 ): Finding[] {
+  // A hung endpoint may also lead to a silent host of the cluster, which has its own finding.
+  if (stray === "removed" || (stray === "hung" && areAllFound))
+    return [diagnose("endpoint-removed", { name: "", url, hosts: [], isHung: stray === "hung" })];
   const duplicates = faults.filter(({ state }) => state === "duplicate-member");
   if (clusterReport === undefined || clusterReport.isRelayed || !removed.includes(clusterReport))
     return duplicates;

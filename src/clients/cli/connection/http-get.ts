@@ -37,11 +37,14 @@ export interface HttpPage {
 export class HttpGetError extends Error {
   /** The system error code, such as ECONNREFUSED; ETIMEDOUT if `timeoutMs` expired. */
   readonly code: string;
+  /** Whether the server had accepted the connection, which a host that is down does not. */
+  readonly isConnected: boolean;
 
-  constructor(message: string, code: string) {
+  constructor(message: string, code: string, isConnected = false) {
     super(message);
     this.name = "HttpGetError";
     this.code = code;
+    this.isConnected = isConnected;
   }
 }
 
@@ -69,8 +72,9 @@ function send(url: string, given: HttpGetOptions): Promise<HttpPage> {
     const call = request(page, options);
     const fail = (error: Error & { code?: string }): void => {
       clearTimeout(limit);
+      const isConnected = call.socket?.pending === false;
       call.destroy();
-      reject(new HttpGetError(goText(target, error), error.code ?? ""));
+      reject(new HttpGetError(goText(target, error), error.code ?? "", isConnected));
     };
     const limit = Number.isFinite(timeoutMs)
       ? setTimeout(() => fail(new TimedOut()), Math.min(timeoutMs, DELAY_MS_MAX))

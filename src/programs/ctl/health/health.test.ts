@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:net";
 import { test } from "node:test";
+import { httpGet } from "#cli/http-get";
 import { ClientError, type MemberAlarm } from "#client";
 import { errors } from "#errors";
 import { diagnose, type Finding, findingText } from "#runbook";
@@ -220,6 +223,32 @@ test("health: an endpoint is a removed member that is cut off → said so, and i
   const get: ClusterReader["get"] = async (url) => (url.includes("//d:") ? stale : reader.get(url));
   const poll = await pollCluster({ ...reader, get }, ["http://a:2379", "http://d:2379"]);
   assert.deepEqual(codesOf(assessPoll(poll, 7)), ["endpoint-removed"]);
+});
+
+test("health: an endpoint is a removed etcd member → said so, but not of a tunnel to a listed one", async () => {
+  const all = clusterReaderOf([...ETCD, { id: 4n, name: "d", isOld: true, state: "alone" }]);
+  const reader = { ...all, list: clusterReaderOf(ETCD).list };
+  const isReported = async (url: string): Promise<boolean> =>
+    codesOf(assessPoll(await pollCluster(reader, [url]), 7)).includes("endpoint-removed");
+  assert.deepEqual([await isReported("http://d:2379"), await isReported(TUNNEL)], [true, false]);
+});
+
+test("health: an endpoint accepts connections and never answers, as a former etcd member → is not taken for a dead one", async (t) => {
+  const server = createServer((socket) => socket.resume());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const endpoint = `http://127.0.0.1:${server.address().port}`;
+  const problemsOf = async (fakes: readonly Fake[]): Promise<string> => {
+    const reader = clusterReaderOf(fakes);
+    const get = async (url: string): Promise<string> =>
+      url.startsWith(endpoint) ? (await httpGet(url, { timeoutMs: 300 })).body : reader.get(url);
+    return assessPoll(await pollCluster({ ...reader, get }, [endpoint]), 7).problems.join();
+  };
+  assert.match(await problemsOf(PLAIN), /accepts connections but does not answer/);
+  // It may be a tunnel to the member that is silent.
+  assert.doesNotMatch(await problemsOf(but("b", { state: "silent" })), /accepts connections/);
+  server.close();
+  assert.equal(await problemsOf(PLAIN), "");
 });
 
 test("health: all members advertise one client URL → each keeps its own report", async () => {
