@@ -2,10 +2,8 @@
  * One host of a fleet. It polls the other hosts, starts and stops its own member as
  * host/decide.ts says, and manages the cluster while that member leads. All I/O is injected.
  */
-import type { AgentState } from "#assessment";
 import { assert, errorText, toError } from "#base";
 import { errors } from "#errors";
-import type { KnownStandby } from "#exchange";
 import type { Timer } from "#io";
 import { type StoredWrites, type Permit, permitWithoutData } from "#lineage";
 import {
@@ -249,14 +247,6 @@ export class Agent {
     return [...this.#supervisor.findings(), ...this.overview().findings(this.#warnings.texts)];
   }
 
-  standbys(): KnownStandby[] {
-    return this.overview().standbys();
-  }
-
-  healthState(): AgentState {
-    return this.overview().healthState();
-  }
-
   /** The fleet's status as the leader sees it. A standby may have to ask through a member. */
   async status(): Promise<FleetStatus> {
     const overview = this.overview();
@@ -437,7 +427,9 @@ export class Agent {
       step = this.#supervisor.review();
       const decision = this.#decide(step);
       const next = decision ?? step;
-      this.#setNote(next.kind === "wait" ? next.reason : undefined);
+      const note = next.kind === "wait" ? next.reason : undefined;
+      if (note !== undefined && note !== this.#note) this.#options.logger.warn(note);
+      this.#note = note;
       await this.#supervisor.carryOut(step);
       if (decision !== undefined) await this.#execute(decision);
     } while (PARTIAL_STEPS.includes(step.kind) && !this.#isClosed);
@@ -536,11 +528,7 @@ export class Agent {
     };
     const fail = this.#fail;
     const manager = new Manager({ local, view, initialSize: settings.size, clock, logger, fail });
-    const running: Running = {
-      hosted,
-      local,
-      manager,
-    };
+    const running: Running = { hosted, local, manager };
     this.#running = running;
     this.#supervisor.attach(hosted.member, waitFile);
     void hosted.ended.then((end) => {
@@ -592,11 +580,6 @@ export class Agent {
     } else if (this.#orphanedWal !== undefined) this.#storedWrites = undefined;
     this.#orphanedWal = orphanedWal;
     this.#hasData = hasData;
-  }
-
-  #setNote(note: string | undefined): void {
-    if (note !== undefined && note !== this.#note) this.#options.logger.warn(note);
-    this.#note = note;
   }
 }
 

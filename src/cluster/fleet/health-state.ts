@@ -74,9 +74,7 @@ function successorsIn(view: FleetView): string[] {
  */
 export function knownStandbys(view: FleetView): KnownStandby[] {
   return [
-    ...view.free.map(({ name, zone, peerUrls }) => {
-      return { name, zone: zone || undefined, peerUrls };
-    }),
+    ...view.free.map(({ name, zone, peerUrls }) => ({ name, zone: zone || undefined, peerUrls })),
     ...missingStandbys(view).map(({ name, zone, peerUrls, seat }) => {
       return { name, zone, peerUrls, wasVoter: seat !== undefined };
     }),

@@ -179,11 +179,8 @@ function otherStatus(host: HostReport, view: FleetView): HostStatus {
   const isDrained = view.record.drained.includes(host.id);
   // Only one host per host id can get a member, so a clone is not shown as a standby.
   const isClone = !view.free.includes(host) && hostsWithId(host.id, view).length > 1;
-  return {
-    ...status,
-    isDrained,
-    role: isClone && status.role === "standby" ? "waiting" : status.role,
-  };
+  const role = isClone && status.role === "standby" ? "waiting" : status.role;
+  return { ...status, isDrained, role };
 }
 
 function missingStatus({ host: id, name, peerUrls, zone = "" }: RecordedStandby): HostStatus {
@@ -193,30 +190,19 @@ function missingStatus({ host: id, name, peerUrls, zone = "" }: RecordedStandby)
 
 function hostStatus(host: HostReport, cluster: ClusterRef | undefined): HostStatus {
   const { id, name, zone, version, peerUrls, setAside, note } = host;
-  const known = { id, name, zone, version, peerUrls, setAside, isDrained: false } as const;
-  if (host.cluster === undefined) return { ...known, role: "waiting", health: "healthy", note };
+  const known = { id, name, zone, version, peerUrls, setAside, isDrained: false };
+  const waiting = { ...known, role: "waiting", health: "healthy", note } as const;
+  if (host.cluster === undefined) return waiting;
   if (isSameCluster(host.cluster, cluster)) {
-    if (host.unfit !== undefined) {
-      const unfit = "it could not run a member; `holdfast health` says why";
-      return { ...known, role: "waiting", health: "healthy", note: unfit };
-    }
-    if (host.hasData)
-      return { ...known, role: "waiting", health: "healthy", ...(note && { note }) };
-    return { ...known, role: "standby", health: "healthy" };
+    if (host.unfit !== undefined)
+      return { ...waiting, note: "it could not run a member; `holdfast health` says why" };
+    return host.hasData ? waiting : { ...known, role: "standby", health: "healthy" };
   }
-  if (cluster === undefined) {
-    return {
-      ...known,
-      role: "waiting",
-      health: "healthy",
-      note: `it belongs to cluster ${host.cluster.id}`,
-    };
-  }
-  if (host.replacedBy !== undefined) return { ...known, role: "waiting", health: "healthy", note };
-  const foreign =
-    `it belongs to cluster ${host.cluster.id}; stop it and move its data ` +
-    "directory aside to let it join this one";
-  return { ...known, role: "foreign", health: "healthy", note: foreign };
+  const belongs = `it belongs to cluster ${host.cluster.id}`;
+  if (cluster === undefined) return { ...waiting, note: belongs };
+  if (host.replacedBy !== undefined) return waiting;
+  const advice = "stop it and move its data directory aside to let it join this one";
+  return { ...waiting, role: "foreign", note: `${belongs}; ${advice}` };
 }
 
 /** Why the host with this member must not stop now; undefined if it may. */

@@ -7,7 +7,7 @@ import { array, type Infer, object } from "#schema";
 import { checkDisaster, type DisasterPlan } from "./disaster-check.ts";
 import { type BackupSide, isUnreplaced } from "./disaster-sides.ts";
 import { CLUSTER_REF, type ClusterRef, type HostFacts, type Hosts } from "./facts.ts";
-import { areRelated, withoutForks } from "./forks.ts";
+import { areRelated, sameTimeline } from "./forks.ts";
 import { isSameCluster, isStopping } from "./hosts.ts";
 
 /** How many election timeouts to wait for the discarded timeline's members to stop. */
@@ -26,10 +26,10 @@ export function choiceOf({ lineage }: HostFacts, { shown, replaces }: DisasterPl
 
 /** Whether a member of a timeline that this host's side has replaced may still accept writes. */
 export function isOtherSideRunning([self, ...others]: Hosts): boolean {
-  const side = withoutForks(self, others);
+  const own = sameTimeline(self, others);
   return others.some((other) => {
-    const isOwn = side.includes(other) && isSameCluster(other.cluster, self.cluster);
-    const mayWrite = other.member ? !isOwn && other.member.isFenced !== true : isStopping(other);
+    const { member } = other;
+    const mayWrite = member ? !own.includes(other) && member.isFenced !== true : isStopping(other);
     return mayWrite && areRelated(self, other) && !isUnreplaced(other, self);
   });
 }

@@ -6,7 +6,7 @@ import { sharesUrl } from "#base";
 import { coverage, mayHaveWrittenAlone, standing } from "#lineage";
 import type { HostFacts, MemberFacts } from "./facts.ts";
 import { storedWritesIn } from "./forks.ts";
-import { isLeader, isSameCluster, isTakenForCopy, preferredHost } from "./hosts.ts";
+import { isLeader, isSameCluster, isTakenForCopy, preferredHost, voterRows } from "./hosts.ts";
 
 export type CopyDecision =
   /** Stops the member and keeps its data. */
@@ -56,11 +56,10 @@ export function decideCopy(
   const reason = reasonFor(preferred);
   if (self.member !== undefined)
     return keepsServing(self, preferred) ? undefined : { kind: "suspend", reason };
-  const { isServing, leader, members = [] } = preferred.member ?? {};
-  const voters = members.filter((row) => !row.isLearner).length;
+  const { isServing, leader } = preferred.member ?? {};
   const mayHaveOwnWrites =
     sharesUrl(self.peerUrls, storedUrls) &&
-    mayHaveWrittenAlone(preferred.lineage, self.lineage, voters);
+    mayHaveWrittenAlone(preferred.lineage, self.lineage, voterRows(preferred.member).length);
   const isSettled = isServing && leader !== undefined && sharesUrl(preferred.peerUrls, listedUrls);
   return isSettled && !mayHaveOwnWrites ? { kind: "discard-copy" } : { kind: "wait", reason };
 }

@@ -19,9 +19,9 @@ import type { ClusterRef, HostFacts, Hosts, MemberFacts } from "./facts.ts";
 import {
   areRivals,
   hasOwnWrites,
+  sameTimeline,
   storedWritesIn,
   writesToPreserve,
-  withoutForks,
 } from "./forks.ts";
 import {
   hasAddress,
@@ -191,9 +191,7 @@ function isOtherCopy({ unconfirmed = [], member }: HostFacts, self: HostFacts): 
 function peersOf([self, ...others]: Hosts): HostFacts[] {
   const isApart = (other: HostFacts): boolean =>
     other.member?.leader !== undefined && hasOwnWrites(self, other);
-  const own = withoutForks(self, others).filter(({ cluster }) =>
-    isSameCluster(cluster, self.cluster),
-  );
+  const own = sameTimeline(self, others);
   const isLeaderApart = own.filter(isLeader).every(isApart);
   return [self, ...own.filter((other) => !(isLeaderApart && isApart(other)))];
 }

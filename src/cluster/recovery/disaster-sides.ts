@@ -11,7 +11,7 @@ import {
 import { writesText } from "#runbook";
 import type { ClusterRef, HostFacts } from "./facts.ts";
 import { areInStep, storedWritesIn } from "./forks.ts";
-import { isAt, isChosen, isLeader, isSameCluster, succeeds } from "./hosts.ts";
+import { isAt, isChosen, isLeader, isSameCluster, isServingLeader, succeeds } from "./hosts.ts";
 import { hasLeader } from "./sides.ts";
 
 /** The newest backed-up state of one timeline (one side of a fork) in the backup location. */
@@ -122,10 +122,6 @@ export function silentLines(urls: readonly string[], hosts: readonly HostFacts[]
 export function clustersOf(sides: readonly Pick<HostFacts, "cluster">[]): ClusterRef[] {
   const all = sides.flatMap(({ cluster }) => cluster ?? []);
   return all.filter((one, at) => all.findIndex((other) => isSameCluster(one, other)) === at);
-}
-
-function isServingLeader(host: HostFacts): boolean {
-  return isLeader(host) && host.member?.isFenced !== true;
 }
 
 /**

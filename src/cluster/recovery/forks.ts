@@ -8,6 +8,7 @@ import {
   isLeader,
   isSameCluster,
   lists,
+  placesOf,
   shareAddress,
   succeeds,
   voterRows,
@@ -61,6 +62,11 @@ export function withoutForks<Host extends HostFacts>(
   );
 }
 
+/** The hosts among `others` that have the cluster and the timeline of `self`. */
+export function sameTimeline(self: HostFacts, others: readonly HostFacts[]): HostFacts[] {
+  return withoutForks(self, others).filter(({ cluster }) => isSameCluster(cluster, self.cluster));
+}
+
 /** The host's cluster, along with its successor, its predecessors and the one that it waits for. */
 function linkedClusters({ cluster, member, replacedBy, waitsFor }: HostFacts): ClusterRef[] {
   const all = [cluster, replacedBy, waitsFor?.cluster, ...(member?.record?.predecessors ?? [])];
@@ -105,14 +111,13 @@ function isListed(host: HostFacts, other: HostFacts): boolean {
  * was bootstrapped again with new IDs, entirely on hosts of the other cluster.
  */
 export function areRivals(a: HostFacts, b: HostFacts): boolean {
-  const isWithin = ({ member: inner }: HostFacts, { member: outer }: HostFacts): boolean => {
-    const rows = [...(outer?.members ?? []), ...(outer?.record?.standbys ?? [])];
+  const isWithin = ({ member: inner }: HostFacts, outer: HostFacts): boolean => {
     const voters = voterRows(inner).filter(({ name }) => name !== "");
     return (
       voters.length > 0 &&
       inner?.record?.copiedFrom === undefined &&
       voters.every(({ name, peerUrls }) =>
-        rows.some((row) => row.name === name && isAt(row, peerUrls)),
+        placesOf(outer).some((row) => row.name === name && isAt(row, peerUrls)),
       )
     );
   };

@@ -17,6 +17,10 @@ export function isLeader({ member }: HostFacts): boolean {
   return member !== undefined && member.leader === member.id;
 }
 
+export function isServingLeader(host: HostFacts): boolean {
+  return isLeader(host) && host.member?.isFenced !== true;
+}
+
 /**
  * Whether the host's member is stopping. The host then reports no lineage, so its writes and its
  * side of a fork are unknown.
@@ -113,7 +117,7 @@ export function hasAgent({ boot }: HostFacts): boolean {
   return boot !== undefined;
 }
 
-function placesOf({ member }: HostFacts): Pick<MemberRow, "peerUrls">[] {
+export function placesOf({ member }: HostFacts): Pick<MemberRow, "name" | "peerUrls">[] {
   return [...(member?.members ?? []), ...(member?.record?.standbys ?? [])];
 }
 

@@ -51,6 +51,7 @@ export {
   isLeader,
   isRestored,
   isSameCluster,
+  isServingLeader,
   isTakenForCopy,
   leaderAmong,
   memberUrlsOf,

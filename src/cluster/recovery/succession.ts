@@ -4,15 +4,9 @@
  */
 import { overrules } from "#lineage";
 import type { ClusterRef, HostFacts } from "./facts.ts";
-import { withoutForks } from "./forks.ts";
+import { sameTimeline } from "./forks.ts";
 import { hasAddress, isChosen, isLeader, isSameCluster, succeeds } from "./hosts.ts";
 import { compareSides, hasLeader, sideOf } from "./sides.ts";
-
-/** `self`, and the hosts that have the same cluster and timeline. */
-function ownSide(self: HostFacts, others: readonly HostFacts[]): HostFacts[] {
-  const isOwn = ({ cluster }: HostFacts): boolean => isSameCluster(cluster, self.cluster);
-  return [self, ...withoutForks(self, others).filter(isOwn)];
-}
 
 /**
  * Whether the cluster of `other` takes the place of that of `self`. A recovery that has not seen
@@ -25,7 +19,7 @@ export function givesWayTo(
 ): boolean {
   if (!succeeds(other, self.cluster) || other.replacedBy !== undefined) return false;
   // Until a host knows its incarnation, the successor's hosts can look like its own.
-  const own = ownSide(self, others).filter(
+  const own = [self, ...sameTimeline(self, others)].filter(
     (host) => !succeeds(host, self.cluster) || host === self,
   );
   if (own.some((host) => isChosen(host, other))) return false;
@@ -40,7 +34,8 @@ export function givesWayTo(
 
 /** The cluster that this host's cluster gives way to, if that has a leader. */
 export function successorOf(self: HostFacts, others: readonly HostFacts[]): ClusterRef | undefined {
-  const isStranded = !ownSide(self, others).some(isLeader) && (self.unconfirmed ?? []).length > 0;
+  const isLed = [self, ...sameTimeline(self, others)].some(isLeader);
+  const isStranded = !isLed && (self.unconfirmed ?? []).length > 0;
   const isSuccessor = (other: HostFacts): boolean =>
     givesWayTo(self, other, others) ||
     (isStranded && isSameCluster(other.member?.record?.copiedFrom, self.cluster));

@@ -65,7 +65,7 @@ async function reportsOf(world: World): Promise<Reports> {
       ...{ settings: {}, unchangedSeconds: 0, encryptsBackups: false, revocations: "" },
       place: { runner: "process", isFleet: agent !== undefined },
       member: member && (readers.get(member) ?? readerOf(node, world)).current(),
-      agent: agent?.healthState(),
+      agent: agent?.overview().healthState(),
     });
   }
   return reports;
@@ -103,7 +103,7 @@ async function clusterReportAt(
         isReplica: member.replica.has(other),
         zone: hostAt(peerUrls)?.zone,
       })),
-    standbys: () => host.agent?.standbys() ?? [],
+    standbys: () => host.agent?.overview().standbys() ?? [],
     findingsOf: () => [],
     alarms: () =>
       member

@@ -10,6 +10,7 @@ import {
   type HostFacts,
   isLeader,
   isSameCluster,
+  isServingLeader,
   leaderAmong,
   type MemberRow,
   namesOf,
@@ -110,10 +111,7 @@ function findCluster(
   holders: readonly HostReport[],
 ): HostDecision {
   const leaders = others.filter(
-    (host) =>
-      isLeader(host) &&
-      host.member?.isFenced !== true &&
-      !others.some((other) => givesWayTo(host, other, others)),
+    (host) => isServingLeader(host) && !others.some((other) => givesWayTo(host, other, others)),
   );
   const cluster = leaders[0]?.cluster;
   if (cluster === undefined) {

@@ -127,11 +127,8 @@ export function nextRestart(view: FleetView): FleetPlan | undefined {
   const memberOf = (run: HostRun): FleetMemberView | undefined =>
     view.members.find(({ agent }) => agent?.boot === run.boot);
   const rank = (run: HostRun): number => {
-    const member = memberOf(run);
-    return restartRank({
-      isVoter: member?.isLearner === false,
-      isLeader: member?.isLeader === true,
-    });
+    const { isLearner = true, isLeader = false } = memberOf(run) ?? {};
+    return restartRank({ isVoter: !isLearner, isLeader });
   };
   // Skip hosts that have restarted since the command: they run the installed version. A silent
   // standby or replica is not awaited, but gets its turn if it responds before the end.

@@ -123,8 +123,8 @@ export class ProcessHost implements MemberHost {
         findings: () => [...agent.findings(), ...this.#missingPods()],
         metrics: fleetMetrics(agent),
       },
-      standbys: () => agent.standbys(),
-      agentState: () => agent.healthState(),
+      standbys: () => agent.overview().standbys(),
+      agentState: () => agent.overview().healthState(),
     }).catch((error: unknown) => {
       // If the restore failed and other hosts are reachable, do not exit. Stop offering this host's
       // backups to the fleet instead, because another host may have an intact copy.
@@ -201,7 +201,7 @@ export class ProcessHost implements MemberHost {
       clusterId,
       tokenKey: this.#tokenKey,
       neighbors: () => agent().neighborNames,
-      agentState: () => agent().healthState(),
+      agentState: () => agent().overview().healthState(),
       bucket: this.#idleBucket(),
       logger,
     });
