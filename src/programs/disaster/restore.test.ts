@@ -151,10 +151,14 @@ test("restoreStopped: the host reports no fleet record → the stored size, drai
   });
   const before = host("a", { cluster: CLUSTER, hasData: true });
   await restoreStopped({ directory }, { draftId: "ab", before }, { shown: [], isCopy: false }, []);
-  const { size, drained, predecessors } = await closing(openStoreReadOnly(store), async (backend) =>
+  const stored = await closing(openStoreReadOnly(store), async (backend) =>
     JSON.parse(backend.get("cluster", RECORDS.fleet.key).toString()),
   );
-  assert.deepEqual([size, drained, predecessors], [5, ["x"], [older, CLUSTER]]);
+  assert.deepEqual(
+    [stored.size, stored.drained, stored.predecessors],
+    [5, ["x"], [older, CLUSTER]],
+  );
+  assert.equal(stored.isFromBackup, true);
 });
 
 test("restoreStopped: the host is empty, or its store is corrupt → it gets the draft's keys", async (t) => {
