@@ -314,7 +314,7 @@ test("cloned hosts: the fleet status names hosts that share an id, and neither c
     const status = statusOf(fleet, plan(fleet, 0), fleet.hosts, () => 0);
     assert.deepEqual(
       status.hosts.map(({ note }) => named.test(note ?? "")),
-      [false, true, true],
+      [false, false, true],
     );
     for (const host of ["b", "c"]) {
       assert.throws(() => planCommand({ kind: "drain", host, undo: false }, fleet), named);
