@@ -77,10 +77,10 @@ export const readWatchOptions = optionsReader<WatchOptions>(
 
 export interface FollowOptions extends WatchOptions {
   /**
-   * Starts the watch one revision early, and drops that revision's events. etcd before 3.5.16 omits
-   * a deletion at exactly the compacted revision, and starting early turns that loss into a
-   * CompactedError. With "resumed", only reconnects start early, because etcd serves a watch from a
-   * past revision up to 100 ms late.
+   * Starts the watch one revision early, and drops that revision's events. etcd before 3.4.36 and
+   * 3.5.18 can omit a deletion at exactly the compacted revision (3.5.16 and 3.5.17 only after a
+   * restart), and starting early turns that loss into a CompactedError. With "resumed", only
+   * reconnects start early, because etcd serves a watch from a past revision up to 100 ms late.
    */
   readonly overlap?: "always" | "resumed";
 }
