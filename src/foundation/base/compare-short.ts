@@ -17,3 +17,8 @@ export function compareShort(
   }
   return aHi - aLo - (bHi - bLo);
 }
+
+/** `compareShort` for two whole keys. */
+export function compareBytes(a: Uint8Array, b: Uint8Array): number {
+  return compareShort(a, 0, a.length, b, 0, b.length);
+}

@@ -12,7 +12,7 @@ export { ByteWriter, sizeOfBig, sizeOfBytes, sizeOfInt, sizeOfUint } from "./byt
 export { MalformedError, unlessMalformed } from "./malformed.ts";
 export { assert, AssertionError } from "./assert.ts";
 export { closing } from "./closing.ts";
-export { compareShort } from "./compare-short.ts";
+export { compareBytes, compareShort } from "./compare-short.ts";
 export { copyShort } from "./copy-short.ts";
 export { BackgroundSync } from "./background-sync.ts";
 export { crc32c } from "./crc32c.ts";

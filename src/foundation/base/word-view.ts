@@ -22,8 +22,10 @@ export class WordViews {
     if (bytes !== other.bytes) {
       const { buffer } = bytes;
       other.bytes = bytes;
-      other.memory = buffer;
-      other.view = last.memory === buffer ? last.view : new DataView(buffer);
+      if (other.memory !== buffer) {
+        other.memory = buffer;
+        other.view = last.memory === buffer ? last.view : new DataView(buffer);
+      }
     }
     this.#last = other;
     this.#other = last;

@@ -4,7 +4,7 @@
  * compaction at the hash revision would keep them, so members agree whether or not they have
  * removed the compacted records yet.
  */
-import { type Backend, keyAfter, type PackedRows, type ReadView, SLICE_ROWS } from "#backend";
+import { type Backend, type PackedRows, type ReadView, scanRecords } from "#backend";
 import { crc32c } from "#base";
 import { keyValueKey } from "#wire";
 import type { KeyIndex } from "./key-index.ts";
@@ -21,7 +21,7 @@ export interface HashJob {
   readonly hasLiveKeys: boolean;
   /** The compact revision when the hash was requested. */
   readonly compactRevision: number;
-  yieldToLoop(): Promise<void>;
+  readonly yieldToLoop: () => Promise<void>;
 }
 
 /** Computes the HashKV of the records. The caller must pause compaction until this settles. */
@@ -29,22 +29,9 @@ export async function hashRecords(job: HashJob): Promise<number> {
   const { view, index, revision, compactRevision } = job;
   const hash = new RecordHash({ index, revision, compactRevision }, job.hasLiveKeys);
   const hi = lowestKey(revision + 1);
-  let lo = lowestKey(0);
-  for await (const rows of view.packedRecords?.(lo, hi) ?? []) {
-    hash.records(rows);
-    lo = rows.nextKey;
-    await job.yieldToLoop();
-  }
-  // Not `scanInSlices`: the values are borrowed, so they must be hashed before the next `await`.
-  for (;;) {
-    await job.backend.prefetchScan(lo, SLICE_ROWS, SLICE_BYTES);
-    const rows = view.scan("key", lo, hi, SLICE_ROWS, SLICE_BYTES, true);
-    for (const { key, value } of rows) hash.record(key, value);
-    const last = rows.at(-1);
-    if (last === undefined) return hash.value;
-    lo = keyAfter(last.key);
-    await job.yieldToLoop();
-  }
+  const scan = { pause: job.yieldToLoop, prefetcher: job.backend, hi, sliceBytes: SLICE_BYTES };
+  for await (const rows of scanRecords(view, scan)) hash.records(rows);
+  return hash.value;
 }
 
 /** Accumulates the hash over records in ascending order. */

@@ -1,5 +1,5 @@
 /** Opens a store by rebuilding its revision counters and key index (DB-01, DB-04). */
-import { type Backend, isStoreDamage, scanInSlices } from "#backend";
+import { type Backend, isStoreDamage, scanRecords } from "#backend";
 import { decodeKeyValue } from "#wire";
 import type { Logger } from "#io";
 import { CheckpointFile, type CheckpointPlace, type LoadedIndex } from "./checkpoint.ts";
@@ -10,8 +10,6 @@ import { isTombstoneKey, lowestKey, mainOf, subOf } from "./revision.ts";
 import { MvccStore } from "./store.ts";
 
 const SLICE_BYTES = 4 * 1024 * 1024;
-/** A key that sorts after every revision key. */
-const ABOVE_ALL = Buffer.of(0xff);
 
 export interface OpenStoreOptions {
   /** Called periodically while the index is built, to let the event loop run. */
@@ -119,7 +117,7 @@ async function countRecords(
 ): Promise<RecordSizes | undefined> {
   logger?.info("reading all records to measure their size", { records: backend.storedRows("key") });
   try {
-    return (await scanRecords(backend, 0, yieldToLoop, () => undefined)).recordSizes;
+    return (await visitRecords(backend, 0, yieldToLoop, () => undefined)).recordSizes;
   } catch (error) {
     if (isStoreDamage(error)) return undefined;
     throw error;
@@ -140,7 +138,7 @@ async function replayTail(
   const compaction = new Compaction(backend, index);
   compaction.restore();
   let last = revision;
-  const { records, recordSizes } = await scanRecords(
+  const { records, recordSizes } = await visitRecords(
     backend,
     revision,
     yieldToLoop,
@@ -161,38 +159,30 @@ async function replayTail(
 }
 
 /** Calls `visit` for all records with a revision above `after`, in order, and counts them. */
-async function scanRecords(
+async function visitRecords(
   backend: Backend,
   after: number,
   yieldToLoop: () => Promise<void>,
   visit: (key: Buffer, value: Buffer) => void,
 ): Promise<{ records: number; recordSizes: RecordSizes }> {
-  let lo = lowestKey(after + 1);
+  const lo = lowestKey(after + 1);
+  const scan = { pause: yieldToLoop, prefetcher: backend, lo, sliceBytes: SLICE_BYTES };
   const recordSizes = new RecordSizes();
-  const count = (key: Buffer, value: Buffer): void => {
-    visit(key, value);
-    recordSizes.add(key.length, value.length);
-  };
   let records = 0;
   // Use a read view only if no write is pending, because a view sees only durable writes.
   const view = backend.overlayBytes === 0 ? backend.openReadView() : undefined;
   try {
-    for await (const { bytes, ends, nextKey } of view?.packedRecords?.(lo, ABOVE_ALL) ?? []) {
+    for await (const { bytes, ends } of scanRecords(view ?? backend, scan)) {
       for (let at = 0; at < ends.length; at += 2) {
         const key = bytes.subarray(at === 0 ? 0 : ends[at - 1], ends[at]);
-        count(key, bytes.subarray(ends[at], ends[at + 1]));
+        const value = bytes.subarray(ends[at], ends[at + 1]);
+        visit(key, value);
+        recordSizes.add(key.length, value.length);
       }
       records += ends.length / 2;
-      lo = nextKey;
-      await yieldToLoop();
     }
   } finally {
     view?.close();
-  }
-  const scan = { pause: yieldToLoop, prefetcher: backend, lo, sliceBytes: SLICE_BYTES };
-  for await (const rows of scanInSlices(backend, "key", scan)) {
-    for (const row of rows) count(row.key, row.value);
-    records += rows.length;
   }
   return { records, recordSizes };
 }

@@ -5,9 +5,10 @@
 import { serveCalls } from "#thread";
 import { Decompressor } from "./compressed-record.ts";
 import { Compressor } from "./compressor.ts";
+import { verifiedValue } from "./lmdb-rows.ts";
 import { putOperation, readOperation } from "./operation.ts";
 import { prepareStore } from "./prepare-store.ts";
-import { CHECKSUM_BYTES, checkedValue, withChecksum } from "./record-checksum.ts";
+import { CHECKSUM_BYTES, checkRecord, withChecksum } from "./record-checksum.ts";
 import { rewriteStore } from "./rewrite-store.ts";
 import { TABLE_NAMES } from "./types.ts";
 import { scanTable, verifyFile } from "./verify.ts";
@@ -41,7 +42,7 @@ const learned: Buffer[] = [];
 function readLocal({ descriptor }: InFile, key: Buffer): Buffer | undefined {
   const scan = scanTable(descriptor, "local", key);
   if (!scan.next() || !scan.key.equals(key)) return undefined;
-  return Buffer.from(checkedValue("local", key, scan.stored()));
+  return verifiedValue(undefined, "local", key, scan.stored(), false);
 }
 
 function verify(request: VerifyRequest): { bytes: number; next: string | undefined } {
@@ -51,7 +52,7 @@ function verify(request: VerifyRequest): { bytes: number; next: string | undefin
   // notice their corruption on disk.
   if (isCompressed && lo === "") {
     const scan = scanTable(descriptor, "local", NOTHING);
-    while (scan.next()) checkedValue("local", scan.key, scan.stored());
+    while (scan.next()) checkRecord("local", scan.key, scan.stored());
   }
   const { bytes, next } = verifyFile(descriptor, Buffer.from(lo, "latin1"), bytesMax, decompressor);
   return { bytes, next: next?.latin1Slice() };

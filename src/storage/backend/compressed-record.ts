@@ -8,7 +8,7 @@
  *   if it has dictionary 0.
  */
 import { DamagedTable } from "./errors.ts";
-import { CHECKSUM_BYTES, checkRecord } from "./record-checksum.ts";
+import { CHECKSUM_BYTES, checkRecord, type Stored } from "./record-checksum.ts";
 import { openZstd, type Zstd } from "./zstd.ts";
 
 export const HEADER_BYTES = 7;
@@ -34,9 +34,9 @@ export function isDictionaryKey(key: Buffer): boolean {
   return key.latin1Slice().startsWith(DICTIONARY_PREFIX);
 }
 
-/** Whether a row of a format 2 store is compressed. `storedBytes` includes the checksum. */
-export function isCompressed(stored: Uint8Array, storedBytes: number): boolean {
-  return stored[0] === 0 && storedBytes > HEADER_BYTES + CHECKSUM_BYTES;
+/** Whether a row of a format 2 store is compressed. */
+export function isCompressed({ bytes, at, size }: Stored): boolean {
+  return bytes[at] === 0 && size > HEADER_BYTES + CHECKSUM_BYTES;
 }
 
 /** Writes the header of a compressed row. */
@@ -80,10 +80,10 @@ export class Decompressor {
    * Returns the verified value. If `isBorrowed`, the next call may overwrite it. Throws
    * CorruptRecord and DamagedTable.
    */
-  value(key: Buffer, row: Uint8Array, storedBytes: number, isBorrowed = false): Buffer {
+  value(key: Buffer, row: Buffer, isBorrowed = false): Buffer {
     const id = row[1] as number;
     let zstd = this.#dictionaries[id];
-    const stored = zstd === undefined ? Buffer.from(row.subarray(0, storedBytes)) : row;
+    const stored = zstd === undefined ? Buffer.from(row) : row;
     if (zstd === undefined) {
       const dictionary = this.#readDictionary(dictionaryKey(id));
       if (dictionary === undefined) throw damaged(key, `needs dictionary ${id}, which is missing`);
@@ -92,20 +92,20 @@ export class Decompressor {
     const size = uncompressedBytes(key, stored);
     const target = this.#target(size + CHECKSUM_BYTES, isBorrowed);
     const value = target.subarray(0, size);
-    const frameEnd = storedBytes - CHECKSUM_BYTES;
+    const frameEnd = stored.length - CHECKSUM_BYTES;
     if (!zstd.decompress(stored.subarray(HEADER_BYTES, frameEnd), value)) {
       throw damaged(key, "cannot be decompressed");
     }
     for (let at = 0; at < CHECKSUM_BYTES; at += 1) {
       target[size + at] = stored[frameEnd + at] as number;
     }
-    checkRecord("key", key, target, size);
+    checkRecord("key", key, { bytes: target, at: 0, size: size + CHECKSUM_BYTES });
     return value;
   }
 
   /** Returns the decompressed value followed by its checksum. The next call may overwrite it. */
   uncompressedRow(key: Buffer, row: Buffer): Buffer {
-    const { buffer, byteOffset, length } = this.value(key, row, row.length, true);
+    const { buffer, byteOffset, length } = this.value(key, row, true);
     return Buffer.from(buffer, byteOffset, length + CHECKSUM_BYTES);
   }
 

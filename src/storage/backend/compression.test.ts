@@ -13,6 +13,7 @@ import { Prng } from "#base";
 import { pods } from "../../../bench/pods.ts";
 import { dictionaryKey } from "./compressed-record.ts";
 import { isStoreDamage } from "./errors.ts";
+import { scanRecords } from "./scan.ts";
 import { openLmdbBackend } from "./lmdb-backend.ts";
 import { openStoreReadOnly } from "./read-only-backend.ts";
 import type { Backend } from "./types.ts";
@@ -63,8 +64,11 @@ async function assertHolds(backend: Backend): Promise<void> {
   const rows = backend.scan("key", NOTHING, undefined, VALUES.length);
   assert.ok(VALUES.every((value, at) => rows[at]?.value.equals(value)));
   const view = backend.openReadView();
-  const borrowed = view.scan("key", NOTHING, undefined, VALUES.length, undefined, true);
-  assert.ok(VALUES.every((value, at) => borrowed[at]?.value.equals(value)));
+  const packed = await Array.fromAsync(scanRecords(view, { pause: async () => {} }), (rows) =>
+    Buffer.from(rows.bytes.subarray(0, rows.ends.at(-1))),
+  );
+  const wanted = rows.flatMap(({ key, value }) => [key, value]);
+  assert.ok(Buffer.concat(packed).equals(Buffer.concat(wanted)));
   view.close();
   for (let lo: Buffer | undefined = NOTHING; lo !== undefined;) {
     lo = (await backend.verify(lo, 1_000_000)).next;

@@ -120,3 +120,17 @@ export function isStoreDamage(error: unknown): error is Error {
 function hex(value: number): string {
   return value.toString(16).padStart(8, "0");
 }
+
+/**
+ * Runs a read that only saves time, and returns undefined after a disk error or corruption. The
+ * caller then reads through LMDB, which reports them.
+ */
+export function unlessUnreadable<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    const isDamage = isStoreDamage(error) || error instanceof DamagedPages;
+    if (isDamage || (error as { syscall?: string }).syscall === "read") return undefined;
+    throw error;
+  }
+}

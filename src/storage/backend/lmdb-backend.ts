@@ -195,7 +195,7 @@ class LmdbBackend implements Backend {
       const { next, close } = rowsOf(this.#database(table), table, lo, hi);
       try {
         const cursors = this.#overlay.cursors(table, lo);
-        return mergeRows(next, cursors, hi?.latin1Slice(), { limit, bytesMax });
+        return mergeRows(next, cursors, hi, { limit, bytesMax });
       } finally {
         close();
       }

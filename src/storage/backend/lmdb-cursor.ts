@@ -3,6 +3,7 @@
  * flipped bit can show one row twice, mislead a seek, or yield an empty key, which lmdb-js takes
  * for the end of the table.
  */
+import { compareBytes } from "#base";
 import { DamagedTable } from "./errors.ts";
 import type { BinaryDatabase, RawRow } from "./lmdb-env.ts";
 import type { Table } from "./types.ts";
@@ -16,8 +17,8 @@ export interface CursorRange {
 }
 
 export class CheckedCursor {
-  /** The key of the last row returned, as a latin1 string. */
-  text: string | undefined;
+  /** The key of the last row returned. */
+  #key: Buffer | undefined;
   readonly #database: BinaryDatabase;
   readonly #table: Table;
   readonly #range: CursorRange;
@@ -44,11 +45,11 @@ export class CheckedCursor {
       this.#checkEnd();
       return undefined;
     }
-    const text = step.value.key.latin1Slice();
-    if (!this.#isInOrder(text)) {
-      throw new DamagedTable(this.#table, `key ${step.value.key.toString("hex")} is out of order`);
+    const { key } = step.value;
+    if (!this.#isInOrder(key)) {
+      throw new DamagedTable(this.#table, `key ${key.toString("hex")} is out of order`);
     }
-    this.text = text;
+    this.#key = key;
     return step.value;
   }
 
@@ -56,27 +57,29 @@ export class CheckedCursor {
     this.#iterator.return?.();
   }
 
-  #isInOrder(text: string): boolean {
-    if (this.text === undefined) return this.#isInRange(text);
-    return this.#range.isReverse === true ? text < this.text : text > this.text;
+  #isInOrder(key: Buffer): boolean {
+    if (this.#key === undefined) return this.#isInRange(key);
+    const order = compareBytes(key, this.#key);
+    return this.#range.isReverse === true ? order < 0 : order > 0;
   }
 
-  #isInRange(text: string): boolean {
-    const start = this.#range.start.latin1Slice();
-    return this.#range.isReverse === true ? start === "" || text < start : text >= start;
+  #isInRange(key: Buffer): boolean {
+    const { start, isReverse } = this.#range;
+    const order = compareBytes(key, start);
+    return isReverse === true ? start.length === 0 || order < 0 : order >= 0;
   }
 
   #checkEnd(): void {
     if (this.#isAtEnd()) return;
-    const key = this.text === undefined ? this.#range.start : Buffer.from(this.text, "latin1");
+    const key = this.#key ?? this.#range.start;
     throw new DamagedTable(this.#table, `cannot read the row next to key ${key.toString("hex")}`);
   }
 
   /** Whether a lookup from the far end of the table confirms that no row is left. */
   #isAtEnd(): boolean {
     const { isReverse = false, options } = this.#range;
-    const far = outermostKey(this.#database, !isReverse, options)?.latin1Slice();
-    if (this.text !== undefined) return far === this.text;
+    const far = outermostKey(this.#database, !isReverse, options);
+    if (this.#key !== undefined) return far?.equals(this.#key) === true;
     if (far !== undefined) return !this.#isInRange(far);
     // A corrupt, empty key at the far end looks like an empty table, so check the near end too.
     return outermostKey(this.#database, isReverse, options) === undefined;

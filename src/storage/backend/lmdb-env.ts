@@ -1,11 +1,13 @@
 /** LMDB environment setup shared by all threads, which must use the same options. */
 import { open, type Database, type RootDatabase } from "lmdb";
+import { copyShort } from "#base";
 import type { Decompressor } from "./compressed-record.ts";
 import { checkLmdbVersion } from "./lmdb-version.ts";
 import { detachLockTable } from "./lock-table.ts";
 import { checkHeader } from "./page-file.ts";
 import { checkedTree, fail, readTree, TREE_BYTES } from "./page-layout.ts";
 import type { TableRoot } from "./page-tree.ts";
+import type { Stored } from "./record-checksum.ts";
 import { PAGE_BYTES, type Table, TABLE_NAMES } from "./types.ts";
 
 /** Store files are accessible to their owner only. */
@@ -22,12 +24,12 @@ export type BinaryDatabase = Database<Buffer, Buffer> & {
  */
 const keyEncoder = {
   writeKey(key: Buffer, target: Buffer, start: number): number {
-    target.set(key, start);
+    copyShort(key, target, start);
     return start + key.length;
   },
   readKey(source: Buffer, start: number, end: number): Buffer {
     const key = Buffer.allocUnsafe(end - start);
-    source.copy(key, 0, start, end);
+    for (let at = start; at < end; at += 1) key[at - start] = source[at] as number;
     return key;
   },
 };
@@ -38,26 +40,28 @@ const keyEncoder = {
  */
 export interface RawRow {
   readonly key: Buffer;
-  readonly value: { readonly bytes: Uint8Array; readonly size: number };
+  readonly value: Stored;
 }
 
 const valueEncoder = {
   encode: (value: Buffer): Buffer => value,
-  decode: (bytes: Uint8Array, size = bytes.length): RawRow["value"] => ({ bytes, size }),
+  decode: storedIn,
 };
 
+let lastFound: Uint8Array | undefined;
+let lastBuffer: Buffer = Buffer.alloc(0);
+
 /**
- * Copies a value out of lmdb-js's reused read buffer or the memory map. The read buffer's `length`
- * is that of the value, but the buffer is really longer, and native code ignores that
- * `length`. The copy therefore uses a new view of the exact size.
+ * Describes the value that lmdb-js has found, in an ordinary Buffer. lmdb-js returns a view of the
+ * memory map, or its reused read buffer with the `length` redefined. Native code ignores that
+ * `length`, and it would slow down each function that also sees other buffers.
  */
-export function copyOf(
-  source: Uint8Array,
-  size: number,
-  copy: Buffer = Buffer.allocUnsafe(size),
-): Buffer {
-  copy.set(source.subarray(0, size));
-  return copy;
+export function storedIn(found: Uint8Array, size = found.length): Stored {
+  if (found !== lastFound) {
+    lastFound = found;
+    lastBuffer = Buffer.from(found.buffer, found.byteOffset, found.byteLength);
+  }
+  return { bytes: lastBuffer, at: 0, size };
 }
 
 export interface Environment {
@@ -159,7 +163,7 @@ export function keyTableRoot({ root }: Environment, transaction: object): TableR
   // LMDB's main table maps each table's name to its tree. lmdb-js ends the names with NUL.
   const found = (root as FastDatabase).getBinaryFast(Buffer.from("key\0"), { transaction });
   if (found?.length !== TREE_BYTES) fail('table "key" is missing');
-  const tree = checkedTree(readTree(copyOf(found, TREE_BYTES), 0));
+  const tree = checkedTree(readTree(storedIn(found).bytes, 0));
   const { lastTxnId, lastPageNumber, pageSize } = root.getStats() as EnvironmentStats;
   return { tree, transaction: lastTxnId, lastPage: lastPageNumber, pageBytes: pageSize };
 }

@@ -1,55 +1,53 @@
 /** Reads rows of an LMDB table and verifies their checksums. */
 import { noteProgress } from "#thread";
+import { compareBytes } from "#base";
 import { type Decompressor, isCompressed, uncompressedBytes } from "./compressed-record.ts";
 import { CheckedCursor } from "./lmdb-cursor.ts";
-import { type BinaryDatabase, copyOf, type FastDatabase, type RawRow } from "./lmdb-env.ts";
+import { type BinaryDatabase, type FastDatabase, type RawRow, storedIn } from "./lmdb-env.ts";
 import type { RowSource } from "./merge.ts";
-import { CHECKSUM_BYTES, checkedValue } from "./record-checksum.ts";
-import type { ScanMemory } from "./scan-memory.ts";
+import { bytesOf, CHECKSUM_BYTES, checkRecord, type Stored } from "./record-checksum.ts";
 import { type AppliedPoint, META_CONSISTENT_INDEX, META_TERM, type Table } from "./types.ts";
 
 const NO_KEY = Buffer.alloc(0);
 export const META_INDEX_KEY = Buffer.from(META_CONSISTENT_INDEX, "latin1");
 export const META_TERM_KEY = Buffer.from(META_TERM, "latin1");
 
-/** Verifies a stored row and returns its value. An uncompressed value is a view of the row. */
+/**
+ * Verifies a row and returns its value. A borrowed value is valid only as long as the stored bytes,
+ * and until the next call.
+ */
 export function verifiedValue(
   decompressor: Decompressor | undefined,
   table: Table,
   key: Buffer,
-  stored: Buffer,
-  isBorrowed = false,
+  stored: Stored,
+  isBorrowed: boolean,
 ): Buffer {
-  return decompressor !== undefined && isCompressed(stored, stored.length)
-    ? decompressor.value(key, stored, stored.length, isBorrowed)
-    : checkedValue(table, key, stored);
+  if (decompressor !== undefined && isCompressed(stored)) {
+    return decompressor.value(key, bytesOf(stored), isBorrowed);
+  }
+  const { bytes, at } = stored;
+  const valueBytes = checkRecord(table, key, stored);
+  if (isBorrowed) return bytes.subarray(at, at + valueBytes);
+  const value = Buffer.allocUnsafe(valueBytes);
+  bytes.copy(value, 0, at, at + valueBytes);
+  return value;
 }
 
 /**
  * Reads and verifies a value, or throws CorruptRecord. `options` may specify a read transaction.
+ * The next read overwrites a borrowed value.
  */
 export function readRecord(
   database: BinaryDatabase,
   table: Table,
   key: Buffer,
   options?: object,
+  isBorrowed = false,
 ): Buffer | undefined {
   const found = (database as FastDatabase).getBinaryFast(key, options);
   if (found === undefined) return undefined;
-  return verifiedValue(database.decompressor, table, key, copyOf(found, found.length));
-}
-
-/** Like `readRecord`, but returns a view of memory that the next read overwrites. */
-export function borrowRecord(
-  database: BinaryDatabase,
-  table: Table,
-  key: Buffer,
-): Buffer | undefined {
-  const found = (database as FastDatabase).getBinaryFast(key);
-  if (found === undefined) return undefined;
-  // lmdb-js returns a large value as a Uint8Array over the memory map instead of a Buffer.
-  const stored = Buffer.isBuffer(found) ? found : copyOf(found, found.length);
-  return verifiedValue(database.decompressor, table, key, stored, true);
+  return verifiedValue(database.decompressor, table, key, storedIn(found), isBorrowed);
 }
 
 /**
@@ -59,31 +57,16 @@ export function borrowRecord(
 export function recordSize(database: BinaryDatabase, key: Buffer): number | undefined {
   const found = (database as FastDatabase).getBinaryFast(key);
   if (found === undefined) return undefined;
-  if (database.decompressor !== undefined) {
-    if (isCompressed(found, found.length)) return uncompressedBytes(key, found);
-    // Verify the checksum, because this may be a compressed row whose first byte is corrupt.
-    return checkedValue("key", key, copyOf(found, found.length)).length;
-  }
-  return Math.max(0, found.length - CHECKSUM_BYTES);
-}
-
-/** Verifies a row and copies its value into `memory`. */
-function valueIn(
-  memory: ScanMemory,
-  decompressor: Decompressor | undefined,
-  table: Table,
-  { key, value: { bytes, size } }: RawRow,
-): Buffer {
-  if (decompressor === undefined || !isCompressed(bytes, size)) {
-    return checkedValue(table, key, memory.copy(bytes, size));
-  }
-  const value = decompressor.value(key, copyOf(bytes, size), size, true);
-  return memory.copy(value, value.length);
+  if (database.decompressor === undefined) return Math.max(0, found.length - CHECKSUM_BYTES);
+  const stored = storedIn(found);
+  if (isCompressed(stored)) return uncompressedBytes(key, stored.bytes);
+  // Verify the checksum, because this may be a compressed row whose first byte is corrupt.
+  return checkRecord("key", key, stored);
 }
 
 /**
- * Iterates over the rows with lo <= key < hi. If `memory` is given, values are copied into it
- * instead of into new buffers. The caller must call `close`. Throws CorruptRecord or DamagedTable.
+ * Iterates over the rows with lo <= key < hi. The caller must call `close`. Throws CorruptRecord or
+ * DamagedTable.
  */
 export function rowsOf(
   database: BinaryDatabase,
@@ -91,29 +74,21 @@ export function rowsOf(
   lo: Buffer,
   hi: Buffer | undefined,
   options?: object,
-  memory?: ScanMemory,
 ): { next: RowSource; close: () => void } {
   // If no row precedes `lo`, scan from the start of the table instead of seeking. On a corrupt
   // page, a seek could skip the first row unnoticed.
   const start = hasRowBefore(database, table, lo, options) ? lo : NO_KEY;
   const cursor = new CheckedCursor(database, table, { start, options });
-  const end = hi?.latin1Slice();
   return {
     next: () => {
       const row = cursor.next();
       if (row === undefined) return undefined;
-      const text = cursor.text as string;
-      if (end !== undefined && text >= end) {
+      const { key } = row;
+      if (hi !== undefined && compareBytes(key, hi) >= 0) {
         checkNeighbor(database, table, cursor, row);
         return undefined;
       }
-      const { key, value: stored } = row;
-      const { decompressor } = database;
-      const value =
-        memory === undefined
-          ? verifiedValue(decompressor, table, key, copyOf(stored.bytes, stored.size))
-          : valueIn(memory, decompressor, table, row);
-      return { key, text, value };
+      return { key, value: verifiedValue(database.decompressor, table, key, row.value, false) };
     },
     close: () => cursor.close(),
   };
@@ -147,8 +122,7 @@ function checkNeighbor(
   cursor: CheckedCursor,
   row: RawRow,
 ): void {
-  const { bytes, size } = row.value;
-  verifiedValue(database.decompressor, table, row.key, copyOf(bytes, size), true);
+  verifiedValue(database.decompressor, table, row.key, row.value, true);
   cursor.next();
 }
 

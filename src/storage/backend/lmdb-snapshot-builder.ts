@@ -20,7 +20,7 @@ import { CheckedCursor } from "./lmdb-cursor.ts";
 import { type BinaryDatabase, type Environment, keyTableRoot, type RawRow } from "./lmdb-env.ts";
 import { readApplied, readRecord, verifiedValue } from "./lmdb-rows.ts";
 import { PageScan } from "./page-scan.ts";
-import { CHECKSUM_BYTES, checkRecord } from "./record-checksum.ts";
+import { bytesOf, CHECKSUM_BYTES, checkRecord } from "./record-checksum.ts";
 import { withStorageVersion } from "./storage-version.ts";
 import {
   type BboltSnapshot,
@@ -118,8 +118,7 @@ export class SnapshotBuilder {
         }
       } else {
         for (const { key, value } of this.#rowsOf(table)) {
-          const valueBytes = valueBytesOf(table, key, value.size);
-          checkRecord(table, key, value.bytes, valueBytes);
+          const valueBytes = checkRecord(table, key, value);
           if (isOmitted(this.#content, table, key)) continue;
           const changed = changedValue(this.#content, index, table, value.bytes, valueBytes);
           writer.row(key, changed ?? value.bytes, changed?.length ?? valueBytes);
@@ -170,9 +169,7 @@ export class SnapshotBuilder {
   #metaRows(): Row[] {
     const rows: Row[] = [];
     for (const { key, value } of this.#rowsOf("meta")) {
-      const valueBytes = valueBytesOf("meta", key, value.size);
-      checkRecord("meta", key, value.bytes, valueBytes);
-      rows.push({ key: Buffer.from(key), value: Buffer.from(value.bytes.subarray(0, valueBytes)) });
+      rows.push({ key, value: verifiedValue(undefined, "meta", key, value, false) });
     }
     checkRowCount(this.#read, "meta", rows.length);
     return withStorageVersion(rows, this.#read("cluster", CLUSTER_VERSION));
@@ -188,8 +185,8 @@ function valueBytesOf(table: Table, key: Buffer, storedBytes: number): number {
 /** The size of the current record's value. Only a compressed store has to read the row for it. */
 function recordBytesOf(scan: PageScan, hasCompression: boolean): number {
   const stored = hasCompression ? scan.stored() : undefined;
-  if (stored !== undefined && isCompressed(stored, scan.size)) {
-    return uncompressedBytes(scan.key, stored);
+  if (stored !== undefined && isCompressed(stored)) {
+    return uncompressedBytes(scan.key, bytesOf(stored));
   }
   return valueBytesOf("key", scan.key, scan.size);
 }

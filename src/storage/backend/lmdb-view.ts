@@ -3,12 +3,12 @@
  * when it was opened, and not the writes still buffered in memory.
  */
 import { assert, AssertionError, errorText } from "#base";
+import { decompressorOf } from "./dictionaries.ts";
 import { BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
 import { type BinaryDatabase, keyTableRoot } from "./lmdb-env.ts";
 import { readApplied, readRecord, rowsOf } from "./lmdb-rows.ts";
 import { mergeRows } from "./merge.ts";
 import type { OpenFile } from "./open-file.ts";
-import { ScanMemory } from "./scan-memory.ts";
 import type { ReadView, Table } from "./types.ts";
 
 /** Opens a read view of `file`. `onClose` is called once, after the view has released the file. */
@@ -20,7 +20,6 @@ export function openView(file: OpenFile, onClose: (view: ReadView) => void): Rea
   root.resetReadTxn();
   file.hold();
   let isOpen = true;
-  let memory: ScanMemory | undefined;
   const close = (): void => {
     if (!isOpen) return;
     isOpen = false;
@@ -38,21 +37,20 @@ export function openView(file: OpenFile, onClose: (view: ReadView) => void): Rea
   };
   const get = (table: Table, key: Buffer): Buffer | undefined =>
     read(table, (database) => readRecord(database, table, key, { transaction }));
-  const scan: ReadView["scan"] = (table, lo, hi, limit, bytesMax = Infinity, isBorrowed = false) =>
+  const scan: ReadView["scan"] = (table, lo, hi, limit, bytesMax = Infinity) =>
     read(table, (database) => {
-      const into = isBorrowed ? (memory ??= new ScanMemory()).reset() : undefined;
-      const rows = rowsOf(database, table, lo, hi, { transaction }, into);
+      const rows = rowsOf(database, table, lo, hi, { transaction });
       try {
-        return mergeRows(rows.next, [], hi?.latin1Slice(), { limit, bytesMax });
+        return mergeRows(rows.next, [], hi, { limit, bytesMax });
       } finally {
         rows.close();
       }
     });
   const packedRecords: ReadView["packedRecords"] = (lo, hi) =>
     file.prefetcher.packed(
-      () => read("key", () => keyTableRoot(file.environment, transaction)),
-      lo,
-      hi,
+      read("key", () => keyTableRoot(file.environment, transaction)),
+      decompressorOf(file.environment),
+      { lo, hi },
     );
   const view = { applied: readApplied(get), get, scan, packedRecords, close };
   return view;

@@ -1,13 +1,9 @@
+import { compareBytes } from "#base";
 import type { OverlayCursor } from "./overlay.ts";
 import type { Row } from "./types.ts";
 
-/** A row that also carries its key as a latin1 string. */
-export interface TextRow extends Row {
-  readonly text: string;
-}
-
 /** Returns the next stored row in key order, or undefined at the end. */
-export type RowSource = () => TextRow | undefined;
+export type RowSource = () => Row | undefined;
 
 /**
  * Merges the writes still in memory (`cursors`, newest first) with the stored rows. The newest
@@ -16,32 +12,26 @@ export type RowSource = () => TextRow | undefined;
 export function mergeRows(
   source: RowSource,
   cursors: readonly OverlayCursor[],
-  hi: string | undefined,
+  hi: Buffer | undefined,
   bounds: { readonly limit: number; readonly bytesMax: number },
 ): Row[] {
   const rows: Row[] = [];
   let bytes = 0;
-  let base = source();
-  let baseKey = base?.text;
+  let stored = source();
+  let newest = leastOf(cursors, hi);
   while (rows.length < bounds.limit) {
-    const least = leastKey(cursors, baseKey);
-    if (least === undefined) break;
-    if (hi !== undefined && least >= hi) break;
-    let row: Row | undefined;
-    let isDecided = false;
-    for (const cursor of cursors) {
-      if (cursor.key !== least) continue;
-      if (!isDecided) {
-        const value = cursor.value();
-        if (value !== undefined) row = { key: Buffer.from(least, "latin1"), value };
-        isDecided = true;
+    const key = newest?.key;
+    const order = key === undefined ? 1 : stored === undefined ? -1 : compareBytes(key, stored.key);
+    let row = stored;
+    if (order > 0 && row === undefined) break;
+    if (order >= 0) stored = source();
+    if (order <= 0 && key !== undefined) {
+      const value = newest?.value();
+      row = value && { key: Buffer.from(key), value };
+      for (const cursor of cursors) {
+        if (cursor.key !== undefined && compareBytes(cursor.key, key) === 0) cursor.advance();
       }
-      cursor.advance();
-    }
-    if (baseKey === least) {
-      if (!isDecided) row = base;
-      base = source();
-      baseKey = base?.text;
+      newest = leastOf(cursors, hi);
     }
     if (row === undefined) continue;
     bytes += row.value.length;
@@ -51,14 +41,16 @@ export function mergeRows(
   return rows;
 }
 
-function leastKey(
+/** The first of the cursors that have the lowest key, if that is below `hi`. */
+function leastOf(
   cursors: readonly OverlayCursor[],
-  baseKey: string | undefined,
-): string | undefined {
-  let least = baseKey;
+  hi: Buffer | undefined,
+): OverlayCursor | undefined {
+  let least: OverlayCursor | undefined;
   for (const cursor of cursors) {
-    const key = cursor.key;
-    if (key !== undefined && (least === undefined || key < least)) least = key;
+    const bound = least?.key ?? hi;
+    if (cursor.key === undefined) continue;
+    if (bound === undefined || compareBytes(cursor.key, bound) < 0) least = cursor;
   }
   return least;
 }

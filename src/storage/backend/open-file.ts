@@ -3,8 +3,6 @@
  * reader has finished.
  */
 import { closeSync, fstatSync, openSync, read, statSync } from "node:fs";
-// The global `performance` is a getter that costs as much as reading the clock, so import it.
-import { performance } from "node:perf_hooks";
 import { promisify } from "node:util";
 import type { LogFields } from "#io";
 import { ThreadMonitor } from "#thread";
@@ -13,7 +11,7 @@ import { closeStoreEnvironment, decompressorOf, openStoreEnvironment } from "./d
 import { environmentSize } from "./lmdb-env.ts";
 import type { BinaryDatabase, Environment, EnvironmentSize, OpenMode } from "./lmdb-env.ts";
 import { readHead } from "./page-file.ts";
-import { borrowRecord, readRecord, recordSize } from "./lmdb-rows.ts";
+import { readRecord, recordSize } from "./lmdb-rows.ts";
 import { Prefetcher } from "./prefetcher.ts";
 import type { PrefetchSettings, Table } from "./types.ts";
 
@@ -65,13 +63,12 @@ export class OpenFile {
   /** Like `Backend.get`, but reads only committed data. */
   get(table: Table, key: Buffer, isBorrowed: boolean): Buffer | undefined {
     const database = this.environment.tables.get(table) as BinaryDatabase;
-    const readRow = isBorrowed ? borrowRecord : readRecord;
-    if (table !== "key") return readRow(database, table, key);
+    if (table !== "key") return readRecord(database, table, key, undefined, isBorrowed);
     const prefetched = this.prefetcher.record(key, isBorrowed);
     if (prefetched !== undefined) return prefetched;
-    const startMs = performance.now();
-    const value = readRow(database, table, key);
-    this.prefetcher.noteDirectRead(performance.now() - startMs);
+    const startMs = this.prefetcher.beginDirectRead();
+    const value = readRecord(database, table, key, undefined, isBorrowed);
+    this.prefetcher.endDirectRead(startMs);
     return value;
   }
 
@@ -80,9 +77,9 @@ export class OpenFile {
     if (table !== "key") return recordSize(database, key);
     const prefetched = this.prefetcher.sizeOf(key);
     if (prefetched !== undefined) return prefetched;
-    const startMs = performance.now();
+    const startMs = this.prefetcher.beginDirectRead();
     const size = recordSize(database, key);
-    this.prefetcher.noteDirectRead(performance.now() - startMs);
+    this.prefetcher.endDirectRead(startMs);
     return size;
   }
 

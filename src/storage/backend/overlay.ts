@@ -6,7 +6,7 @@
  * Each operation (operation.ts) is copied into the batch's buffers once, on arrival. A commit reads
  * the same bytes, so sealing copies nothing and causes no long pause.
  */
-import { assert, compareKeys, compareShort, copyShort, NumberList } from "#base";
+import { assert, compareShort, copyShort, NumberList, xxh32 } from "#base";
 import { DELETE_MARK, FLAG_APPEND, OPERATION_HEADER_BYTES } from "./operation.ts";
 import { CHECKSUM_BYTES, rowChecksum } from "./record-checksum.ts";
 import { SEGMENT_BYTES, type Segment, SegmentPool } from "./segment-pool.ts";
@@ -17,37 +17,64 @@ export const APPEND_TABLE: Table = "key";
 
 const OFFSET_MASK = SEGMENT_BYTES - 1;
 
-/** One batch's operations on one table, excluding appended rows. */
-export class TableBatch {
-  /** Maps each key to the location of the last operation on it. */
-  readonly locations = new Map<string, number>();
-  readonly #keys: string[] = [];
-  #isSorted = true;
+/** Hashes are cut to this many bits, so that V8 need not allocate them. */
+const HASH_MASK = 2 ** 30 - 1;
 
-  set(key: string, location: number): void {
-    const before = this.locations.size;
-    this.locations.set(key, location);
-    if (this.locations.size === before) return;
-    const keys = this.#keys;
-    if (keys.length > 0 && (keys[keys.length - 1] as string) > key) this.#isSorted = false;
-    keys.push(key);
+/**
+ * One batch's operations on one table, excluding appended rows. They are found by a hash of their
+ * keys, because making a string of each key would cost more than the rest of an operation.
+ */
+class TableBatch {
+  /** The location of the last operation on each key, in the order of the first operations. */
+  readonly locations: number[] = [];
+  readonly #batch: Batch;
+  /** Maps a key's hash, or the next unused number above it, to its position in `locations`. */
+  readonly #positions = new Map<number, number>();
+  readonly #sorted: number[] = [];
+
+  constructor(batch: Batch) {
+    this.#batch = batch;
   }
 
-  sortedKeys(): readonly string[] {
-    if (!this.#isSorted) {
-      this.#keys.sort(compareKeys);
-      this.#isSorted = true;
+  get(key: Buffer): number | undefined {
+    const position = this.#positions.get(this.#slotOf(key));
+    return position === undefined ? undefined : this.locations[position];
+  }
+
+  set(key: Buffer, location: number): void {
+    const position = this.#positions.getOrInsert(this.#slotOf(key), this.locations.length);
+    this.locations[position] = location;
+  }
+
+  /** The positions in `locations`, in the order of their keys. */
+  sorted(): readonly number[] {
+    const { locations } = this;
+    const sorted = this.#sorted;
+    if (sorted.length === locations.length) return sorted;
+    while (sorted.length < locations.length) sorted.push(sorted.length);
+    return sorted.sort((a, b) =>
+      this.#batch.compareAt(locations[a] as number, locations[b] as number),
+    );
+  }
+
+  #slotOf(key: Buffer): number {
+    for (let slot = xxh32(0, key) & HASH_MASK; ; slot += 1) {
+      const position = this.#positions.get(slot);
+      if (position === undefined) return slot;
+      if (this.#batch.compare(this.locations[position] as number, key) === 0) return slot;
     }
-    return this.#keys;
   }
 }
+
+/** Locations of operations, in the order of their keys. */
+type Locations = Pick<NumberList, "length" | "at">;
 
 export class Batch {
   readonly segments: Segment[] = [];
   readonly tables = new Map<Table, TableBatch>();
   /**
    * Locations of the rows appended to APPEND_TABLE, which are most writes. Their keys ascend, so
-   * binary search finds them without a string key or a map entry.
+   * binary search finds them without a map entry.
    */
   readonly appended = new NumberList();
   operations = 0;
@@ -91,7 +118,7 @@ export class Batch {
     this.bytes += size;
     const location = (this.segments.length - 1) * SEGMENT_BYTES + start;
     if (isAppended) this.appended.push(location);
-    else this.#tableOf(table).set(key.latin1Slice(), location);
+    else this.#tableOf(table).set(key, location);
     return checksum;
   }
 
@@ -113,11 +140,12 @@ export class Batch {
     return valueBytes === DELETE_MARK ? undefined : valueBytes;
   }
 
-  keyAt(location: number): string {
+  /** A view of the key of the operation at `location`. */
+  keyAt(location: number): Buffer {
     const bytes = this.#bytesAt(location);
     const start = location & OFFSET_MASK;
     const at = start + OPERATION_HEADER_BYTES;
-    return bytes.latin1Slice(at, at + bytes.readUInt16LE(start + 4));
+    return bytes.subarray(at, at + bytes.readUInt16LE(start + 4));
   }
 
   /** The location of an appended row; undefined when there is none. */
@@ -125,19 +153,19 @@ export class Batch {
     const { appended } = this;
     const count = appended.length;
     // Fast path: nearly all lookups are for keys older than the whole batch.
-    if (count === 0 || this.#compare(appended.at(0), key) > 0) return undefined;
-    const position = this.appendedFrom(key);
-    if (position === count || this.#compare(appended.at(position), key) !== 0) return undefined;
+    if (count === 0 || this.compare(appended.at(0), key) > 0) return undefined;
+    const position = this.search(appended, key);
+    if (position === count || this.compare(appended.at(position), key) !== 0) return undefined;
     return appended.at(position);
   }
 
-  /** The position in `appended` of the first key >= `key`. */
-  appendedFrom(key: Buffer): number {
+  /** The position in `sorted` of the first key >= `key`. */
+  search(sorted: Locations, key: Buffer): number {
     let low = 0;
-    let high = this.appended.length;
+    let high = sorted.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (this.#compare(this.appended.at(middle), key) < 0) low = middle + 1;
+      if (this.compare(sorted.at(middle), key) < 0) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -159,7 +187,7 @@ export class Batch {
   #tableOf(table: Table): TableBatch {
     let tableBatch = this.tables.get(table);
     if (tableBatch === undefined) {
-      tableBatch = new TableBatch();
+      tableBatch = new TableBatch(this);
       this.tables.set(table, tableBatch);
     }
     return tableBatch;
@@ -170,11 +198,20 @@ export class Batch {
   }
 
   /** Compares the key at a location with `key`: negative, zero or positive. */
-  #compare(location: number, key: Buffer): number {
+  compare(location: number, key: Buffer): number {
     const bytes = this.#bytesAt(location);
     const start = location & OFFSET_MASK;
     const at = start + OPERATION_HEADER_BYTES;
     return compareShort(bytes, at, at + bytes.readUInt16LE(start + 4), key, 0, key.length);
+  }
+
+  /** Like `compare`, for the keys at two locations. */
+  compareAt(one: number, other: number): number {
+    const [a, b] = [this.#bytesAt(one), this.#bytesAt(other)];
+    const aAt = (one & OFFSET_MASK) + OPERATION_HEADER_BYTES;
+    const bAt = (other & OFFSET_MASK) + OPERATION_HEADER_BYTES;
+    const aEnd = aAt + a.readUInt16LE((one & OFFSET_MASK) + 4);
+    return compareShort(a, aAt, aEnd, b, bAt, bAt + b.readUInt16LE((other & OFFSET_MASK) + 4));
   }
 
   #grow(size: number): Segment {
@@ -229,7 +266,7 @@ export class Overlay {
   /** Whether all rows of APPEND_TABLE from `key` on are in the overlay. */
   holdsFrom(key: Buffer): boolean {
     const oldest = [...this.sealed, this.current].find(({ appended }) => appended.length > 0);
-    return oldest !== undefined && oldest.keyAt(oldest.appended.at(0)) <= key.latin1Slice();
+    return oldest !== undefined && oldest.compare(oldest.appended.at(0), key) <= 0;
   }
 
   #find<T>(
@@ -237,15 +274,9 @@ export class Overlay {
     key: Buffer,
     take: (batch: Batch, location: number) => T | undefined,
   ): T | null | undefined {
-    let text: string | undefined;
     for (let at = this.sealed.length; at >= 0; at -= 1) {
       const batch = at === this.sealed.length ? this.current : (this.sealed[at] as Batch);
-      const tableBatch = batch.tables.get(table);
-      let location: number | undefined;
-      if (tableBatch !== undefined) {
-        text ??= key.latin1Slice();
-        location = tableBatch.locations.get(text);
-      }
+      let location = batch.tables.get(table)?.get(key);
       if (location === undefined && table === APPEND_TABLE) location = batch.findAppended(key);
       if (location !== undefined) return take(batch, location) ?? null;
     }
@@ -257,7 +288,7 @@ export class Overlay {
     if (compareShort(this.#lastKey, 0, this.#lastKeyBytes, key, 0, key.length) >= 0) return false;
     this.setLastKey(key);
     // An earlier delete of this key in the same batch would hide the appended row.
-    return this.current.tables.get(APPEND_TABLE)?.locations.has(key.latin1Slice()) !== true;
+    return this.current.tables.get(APPEND_TABLE)?.get(key) === undefined;
   }
 
   seal(applied: AppliedPoint): Batch {
@@ -278,12 +309,16 @@ export class Overlay {
   /** Cursors over the operations on `table` with lo <= key, newest first. */
   cursors(table: Table, lo: Buffer): OverlayCursor[] {
     const cursors: OverlayCursor[] = [];
-    const text = lo.latin1Slice();
     for (let at = this.sealed.length; at >= 0; at -= 1) {
       const batch = at === this.sealed.length ? this.current : (this.sealed[at] as Batch);
-      const tableBatch = batch.tables.get(table);
-      if (tableBatch !== undefined) cursors.push(new TableCursor(batch, tableBatch, text));
-      if (table === APPEND_TABLE) cursors.push(new AppendedCursor(batch, lo));
+      const others = batch.tables.get(table);
+      if (others !== undefined) {
+        const sorted = others.sorted();
+        const at = (position: number): number =>
+          others.locations[sorted[position] as number] as number;
+        cursors.push(new OverlayCursor(batch, { length: sorted.length, at }, lo));
+      }
+      if (table === APPEND_TABLE) cursors.push(new OverlayCursor(batch, batch.appended, lo));
     }
     return cursors.filter((cursor) => cursor.key !== undefined);
   }
@@ -298,70 +333,28 @@ function sizeIn(batch: Batch, location: number): number | undefined {
 }
 
 /** Iterates over a batch's operations in key order. */
-export interface OverlayCursor {
-  /** The current operation's key; undefined at the end. */
-  readonly key: string | undefined;
+export class OverlayCursor {
+  /** A view of the current operation's key; undefined at the end. */
+  key: Buffer | undefined;
+  readonly #batch: Batch;
+  readonly #locations: Locations;
+  #at: number;
+
+  constructor(batch: Batch, locations: Locations, lo: Buffer) {
+    this.#batch = batch;
+    this.#locations = locations;
+    this.#at = batch.search(locations, lo) - 1;
+    this.advance();
+  }
+
   /** The current operation's value; undefined for a delete. */
-  value(): Buffer | undefined;
-  advance(): void;
-}
-
-class TableCursor implements OverlayCursor {
-  readonly #batch: Batch;
-  readonly #table: TableBatch;
-  readonly #keys: readonly string[];
-  #at: number;
-
-  constructor(batch: Batch, table: TableBatch, lo: string) {
-    this.#batch = batch;
-    this.#table = table;
-    this.#keys = table.sortedKeys();
-    let low = 0;
-    let high = this.#keys.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#keys[middle] as string) < lo) low = middle + 1;
-      else high = middle;
-    }
-    this.#at = low;
-  }
-
-  get key(): string | undefined {
-    return this.#keys[this.#at];
-  }
-
   value(): Buffer | undefined {
-    const location = this.#table.locations.get(this.#keys[this.#at] as string);
-    return this.#batch.read(location as number);
+    return this.#batch.read(this.#locations.at(this.#at));
   }
 
   advance(): void {
     this.#at += 1;
-  }
-}
-
-class AppendedCursor implements OverlayCursor {
-  readonly #batch: Batch;
-  #at: number;
-  key: string | undefined;
-
-  constructor(batch: Batch, lo: Buffer) {
-    this.#batch = batch;
-    this.#at = batch.appendedFrom(lo);
-    this.key = this.#keyHere();
-  }
-
-  value(): Buffer | undefined {
-    return this.#batch.read(this.#batch.appended.at(this.#at));
-  }
-
-  advance(): void {
-    this.#at += 1;
-    this.key = this.#keyHere();
-  }
-
-  #keyHere(): string | undefined {
-    const { appended } = this.#batch;
-    return this.#at < appended.length ? this.#batch.keyAt(appended.at(this.#at)) : undefined;
+    const isAtEnd = this.#at >= this.#locations.length;
+    this.key = isAtEnd ? undefined : this.#batch.keyAt(this.#locations.at(this.#at));
   }
 }

@@ -1,5 +1,5 @@
-/** Copies verified records into slices that a prefetch thread hands to the main thread. */
-import { compareShort, copyShort } from "#base";
+/** Copies verified records into slices that can be handed from one thread to another. */
+import { compareBytes, copyShort } from "#base";
 import type { Decompressor } from "./compressed-record.ts";
 import { verifiedValue } from "./lmdb-rows.ts";
 import { PageScan } from "./page-scan.ts";
@@ -29,6 +29,8 @@ export interface PackJob {
 export interface PackedSlice {
   readonly memory: ArrayBuffer;
   readonly ends: Uint32Array;
+  /** Whether no record of the range follows. */
+  readonly isLast: boolean;
 }
 
 export class RowPacker {
@@ -54,7 +56,7 @@ export class RowPacker {
     let bytes = Buffer.from(job.memory ?? new ArrayBuffer(2 * SLICE.bytes));
     let used = 0;
     let count = 0;
-    while (compareShort(scan.key, 0, scan.key.length, hi, 0, hi.length) < 0) {
+    while (compareBytes(scan.key, hi) < 0) {
       if (used >= SLICE.bytes || count === this.#ends.length) {
         if (this.#passes.size === PASSES_MAX) this.#passes.clear();
         this.#passes.set(job.pass, scan);
@@ -76,7 +78,9 @@ export class RowPacker {
       used = end;
       if (!scan.next()) break;
     }
-    return count === 0 ? undefined : { memory: bytes.buffer, ends: this.#ends.slice(0, count) };
+    if (count === 0) return undefined;
+    const isLast = !this.#passes.has(job.pass);
+    return { memory: bytes.buffer, ends: this.#ends.slice(0, count), isLast };
   }
 
   #resume({ pass, root, lo }: PackJob): PageScan | undefined {

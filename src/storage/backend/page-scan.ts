@@ -12,8 +12,9 @@ import { fstatSync, readSync } from "node:fs";
 import { noteProgress } from "#thread";
 import { JOINED_BYTES_MAX, joinRuns, requestRuns } from "./page-cache.ts";
 import type { PageFile } from "./page-file.ts";
-import { checkOverflow, fail, keyOf, type PageNode, type Run, valueOf } from "./page-layout.ts";
+import { checkOverflow, fail, PAGE_HEADER_BYTES, type PageNode, type Run } from "./page-layout.ts";
 import { type TableRoot, TreeWalk } from "./page-tree.ts";
+import type { Stored } from "./record-checksum.ts";
 
 /** A read-ahead window ends after this many branch and leaf pages, or this many overflow bytes. */
 const WINDOW = { pages: 64, overflowBytes: 16 * 1024 * 1024 };
@@ -40,13 +41,18 @@ export class PageScan {
   size = 0;
   readonly #options: PageScanOptions;
   readonly #file: PageFile;
-  readonly #rows: Iterator<PageNode, undefined>;
+  readonly #leaves: Iterator<PageNode[], undefined>;
+  /** A buffer for the keys of each length. Copying a short key is faster than a view of it. */
+  readonly #keys: Buffer[] = [];
   readonly #windowPages: number;
   /**
    * A ring buffer of the latest branch and leaf pages. It holds at least two read-ahead windows.
    */
   readonly #ring: Buffer;
   #pagesRead = 0;
+  /** The rows of the leaf that the next window begins in. */
+  #leaf: PageNode[] = [];
+  #leafPosition = 0;
   #current: PageNode[] = [];
   #ahead: PageNode[];
   #position = -1;
@@ -68,7 +74,7 @@ export class PageScan {
     // Each of the two windows needs spare pages: it can begin in the previous window's last leaf,
     // and may have to descend the whole tree to reach its last row.
     this.#ring = Buffer.allocUnsafeSlow(2 * (1 + this.#windowPages + tree.depth) * pageBytes);
-    this.#rows = new TreeWalk(this.#file, root).rows(lo);
+    this.#leaves = new TreeWalk(this.#file, root).rowsByLeaf(lo);
     this.#ahead = this.#readWindow();
   }
 
@@ -81,24 +87,26 @@ export class PageScan {
     }
     const row = this.#current[this.#position];
     if (row === undefined) return false;
-    this.key = keyOf(row);
+    const { memory, keyAt, keyEnd } = row;
+    const key = (this.#keys[keyEnd - keyAt] ??= Buffer.alloc(keyEnd - keyAt));
+    for (let at = keyAt; at < keyEnd; at += 1) key[at - keyAt] = memory[at] as number;
+    this.key = key;
     this.size = row.size;
     return true;
   }
 
   /** The current row as stored, not yet verified. It is valid until the next row. */
-  stored(): Buffer {
+  stored(): Stored {
     const row = this.#current[this.#position] as PageNode;
-    if (row.bytes === 0) return valueOf(row);
+    if (row.bytes === 0) return { bytes: row.memory, at: row.keyEnd, size: row.size };
     const { pageBytes, transaction } = this.#options.root;
     let at = (row.page - this.#joined.page) * pageBytes;
     if (at < 0 || at + row.bytes > this.#joined.bytes) {
       this.#readJoined(row);
       at = 0;
     }
-    const run = this.#joinedMemory.subarray(at);
-    checkOverflow(run, row, transaction);
-    return valueOf(row, run);
+    checkOverflow(this.#joinedMemory.subarray(at), row, transaction);
+    return { bytes: this.#joinedMemory, at: at + PAGE_HEADER_BYTES, size: row.size };
   }
 
   /** Reads the current row's overflow pages, together with adjacent pages of the following rows. */
@@ -117,11 +125,19 @@ export class PageScan {
   #readWindow(): PageNode[] {
     const rows: PageNode[] = [];
     const pagesMax = this.#pagesRead + this.#windowPages;
-    for (let bytes = 0; this.#pagesRead < pagesMax && bytes < WINDOW.overflowBytes;) {
-      const row = this.#rows.next().value;
-      if (row === undefined) break;
-      rows.push(row);
-      bytes += row.bytes;
+    for (
+      let bytes = 0;
+      (this.#pagesRead < pagesMax || rows.length === 0) && bytes < WINDOW.overflowBytes;
+    ) {
+      const row = this.#leaf[this.#leafPosition++];
+      if (row === undefined) {
+        const leaf = this.#leaves.next().value;
+        if (leaf === undefined) break;
+        [this.#leaf, this.#leafPosition] = [leaf, 0];
+      } else {
+        rows.push(row);
+        bytes += row.bytes;
+      }
     }
     if (!this.#options.skipsValues) this.#file.request?.(rows);
     return rows;

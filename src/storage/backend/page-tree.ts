@@ -87,6 +87,11 @@ export class TreeWalk {
 
   /** The rows from `start` on, or with `isReverse` those below it. Reads no overflow page. */
   *rows(start: Buffer, isReverse = false): Generator<PageNode, undefined, void> {
+    for (const rows of this.rowsByLeaf(start, isReverse)) yield* rows;
+  }
+
+  /** Like `rows`, for one leaf at a time. */
+  *rowsByLeaf(start: Buffer, isReverse = false): Generator<PageNode[], undefined, void> {
     const from = { memory: start, keyAt: 0, keyEnd: start.length };
     const choose = (children: Place[]): Place[] => {
       const at = children.findIndex(({ hi }) => this.#isBelow(from, hi));
@@ -102,7 +107,7 @@ export class TreeWalk {
           const rows = this.#rowsOf(leaf);
           const at = rows.findIndex((row) => !this.#isBelow(row, from));
           const below = rows.splice(0, at < 0 ? rows.length : at);
-          for (const row of isReverse ? below.reverse() : rows) yield row;
+          yield isReverse ? below.reverse() : rows;
         }
       }
     }

@@ -5,10 +5,10 @@
 import { workerData } from "node:worker_threads";
 import { type ServedCall, serveCalls } from "#thread";
 import { Decompressor } from "./compressed-record.ts";
-import { DamagedPages, isStoreDamage } from "./errors.ts";
+import { isStoreDamage, unlessUnreadable } from "./errors.ts";
 import { verifiedValue } from "./lmdb-rows.ts";
 import { type PackedSlice, type PackJob, RowPacker } from "./packed-rows.ts";
-import { checkedValue } from "./record-checksum.ts";
+import { checkedValue, storedOf } from "./record-checksum.ts";
 import { RecordPages } from "./record-pages.ts";
 
 export interface PrefetchThreadOptions {
@@ -77,7 +77,7 @@ function readRows(texts: readonly string[], start: number, end: number): number[
   pages.readRows("key", [...positions.keys()], (key, stored) => {
     if (at === end) return;
     try {
-      const value = verifiedValue(decompressor, "key", key, stored, true);
+      const value = verifiedValue(decompressor, "key", key, storedOf(stored), true);
       if (value.length === 0 || at + value.length > end) return;
       // When the target is shared memory, `set` copies bytewise, while `fill` uses memcpy.
       memory.fill(value, at, at + value.length);
@@ -98,15 +98,11 @@ function read({ job, start, end, ...request }: PrefetchRequest, call: ServedCall
   pages.file.misses = 0;
   let found: number[] = [];
   let slice: PackedSlice | undefined;
-  try {
+  unlessUnreadable(() => {
     if (job.kind === "rows") found = readRows(job.keys, start, end);
     else if (job.kind === "pack") slice = packer.pack(job);
     else pages.readScan(Buffer.from(job.lo, "latin1"), job.limit, job.bytesMax);
-  } catch (error) {
-    // Ignore disk errors and corruption: the main thread repeats the read and reports them.
-    const isDamage = isStoreDamage(error) || error instanceof DamagedPages;
-    if (!isDamage && (error as { syscall?: string }).syscall !== "read") throw error;
-  }
+  });
   call.moved = slice && [slice.memory];
   return { misses: pages.file.misses, found, slice };
 }

@@ -5,8 +5,13 @@
  * A cached record is read fastest straight from LMDB. So records are prefetched only while the
  * store is *cold*: from the first read that misses the page cache until many in a row have hit it.
  */
+// The global `performance` is a getter that costs as much as reading the clock, so import it.
+import { performance } from "node:perf_hooks";
 import { type Wait, withinBudget } from "#base";
 import type { ThreadMonitor } from "#thread";
+import type { Decompressor } from "./compressed-record.ts";
+import { unlessUnreadable } from "./errors.ts";
+import { type PackedSlice, type PackJob, RowPacker } from "./packed-rows.ts";
 import type { TableRoot } from "./page-tree.ts";
 import { PrefetchLane } from "./prefetch-lane.ts";
 import { RecordPages } from "./record-pages.ts";
@@ -20,6 +25,11 @@ const LARGE_BYTES = 64 * 1024 * 1024;
 const WARM_AFTER_HITS = 10_000;
 /** A read that takes less time than this cannot have waited for the disk. */
 const SLOW_READ_MS = 0.05;
+/**
+ * Reading the clock twice costs a fifth of a cached read. So in a run of reads that follow each
+ * other this closely, which cannot have waited for the disk, only one in this many is timed.
+ */
+const RUN = { gapMs: 0.05, reads: 8 };
 /**
  * For a request of up to this many rows, the main thread checks the page cache first. A hit saves
  * the round trip to a prefetch thread.
@@ -52,6 +62,8 @@ export class Prefetcher {
   #commits = 0;
   #passes = 0;
   #hits = 0;
+  #timedMs = 0;
+  #untimedReads = 0;
   #pageFaults = process.resourceUsage().majorPageFault;
   #isStopped = false;
 
@@ -74,9 +86,18 @@ export class Prefetcher {
     this.#cachedPages?.refresh();
   }
 
-  /** Checks whether a read from LMDB on the main thread, which took `ms`, missed the page cache. */
-  noteDirectRead(ms: number): void {
-    if (ms < SLOW_READ_MS) return;
+  /** Call before a read from LMDB on the main thread, and pass the result to `endDirectRead`. */
+  beginDirectRead(): number {
+    return this.#untimedReads-- > 0 ? 0 : performance.now();
+  }
+
+  /** Checks whether the read missed the page cache. */
+  endDirectRead(startMs: number): void {
+    if (startMs === 0) return;
+    const endMs = performance.now();
+    this.#untimedReads = endMs - this.#timedMs < RUN.gapMs ? RUN.reads - 1 : 0;
+    this.#timedMs = endMs;
+    if (endMs - startMs < SLOW_READ_MS) return;
     // Count a miss only after a major page fault. Most slow reads are due to GC or preemption.
     const before = this.#pageFaults;
     this.#pageFaults = process.resourceUsage().majorPageFault;
@@ -114,28 +135,36 @@ export class Prefetcher {
   }
 
   /**
-   * Implements `ReadView.packedRecords`. A prefetch thread reads the next slice of records while
-   * the caller works on the current one.
+   * Implements `ReadView.packedRecords`. For a large or cold store, a prefetch thread reads the next
+   * slice of records while the caller works on the current one.
    */
   async *packed(
-    rootOf: () => TableRoot,
-    lo: Buffer,
-    hi: Buffer,
+    root: TableRoot,
+    decompressor: Decompressor | undefined,
+    { lo, hi }: { readonly lo: Buffer; readonly hi: Buffer },
   ): AsyncGenerator<PackedRows, void, void> {
-    if (!this.#prefetchesScans) return;
+    const pack = this.#prefetchesScans
+      ? (job: PackJob) => this.#long.pack(job)
+      : this.#packerHere(decompressor);
     this.#passes += 1;
-    const job = { kind: "pack", pass: this.#passes, root: rootOf(), hi: hi.latin1Slice() } as const;
-    let slice = await this.#long.pack({ ...job, lo: lo.latin1Slice(), memory: undefined });
+    const job = { kind: "pack", pass: this.#passes, root, hi: hi.latin1Slice() } as const;
+    let slice = await pack({ ...job, lo: lo.latin1Slice(), memory: undefined });
     let memory: ArrayBuffer | undefined;
     while (slice !== undefined && !this.#isStopped) {
       const { ends } = slice;
       const bytes = Buffer.from(slice.memory);
       const nextKey = keyAfter(bytes.subarray(ends.at(-3) ?? 0, ends.at(-2)));
-      const next = this.#long.pack({ ...job, lo: nextKey.latin1Slice(), memory });
+      const next = slice.isLast ? undefined : pack({ ...job, lo: nextKey.latin1Slice(), memory });
       yield { bytes, ends, nextKey };
       memory = slice.memory;
       slice = await next;
     }
+  }
+
+  #packerHere(decompressor: Decompressor | undefined) {
+    const packer = new RowPacker(this.#options.descriptor, decompressor);
+    return (job: PackJob): Promise<PackedSlice | undefined> =>
+      Promise.resolve(this.#isStopped ? undefined : unlessUnreadable(() => packer.pack(job)));
   }
 
   get #prefetchesScans(): boolean {
@@ -150,7 +179,7 @@ export class Prefetcher {
   }
 
   #find(key: Buffer): Buffer | undefined {
-    if (this.#long.isEmpty && this.#short.isEmpty) return undefined;
+    if (!this.isCold || (this.#long.isEmpty && this.#short.isEmpty)) return undefined;
     const text = key.latin1Slice();
     return this.#long.record(text) ?? this.#short.record(text);
   }

@@ -123,7 +123,7 @@ class ReadOnlyBackend implements Backend {
     return this.#read(table, (database) => {
       const { next, close } = rowsOf(database, table, lo, hi);
       try {
-        return mergeRows(next, [], hi?.latin1Slice(), { limit, bytesMax });
+        return mergeRows(next, [], hi, { limit, bytesMax });
       } finally {
         close();
       }

@@ -2,7 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
 import { CorruptRecord } from "./errors.ts";
-import { CHECKSUM_BYTES, checkRecord, recordChecksum, rowChecksum } from "./record-checksum.ts";
+import {
+  CHECKSUM_BYTES,
+  checkRecord,
+  recordChecksum,
+  rowChecksum,
+  storedOf,
+} from "./record-checksum.ts";
 
 const prng = new Prng(1);
 const key = prng.bytes(17);
@@ -23,11 +29,11 @@ test("rowChecksum: equals recordChecksum of the same key and value", () => {
 
 test("checkRecord: detects any flipped bit and a shifted key/value boundary", () => {
   const sound = stored(recordChecksum(key, value, value.length));
-  checkRecord("key", key, sound, value.length);
+  checkRecord("key", key, storedOf(sound));
   for (let bit = 0; bit < sound.length * 8; bit += 1) {
     const flipped = Buffer.from(sound);
     flipped[bit >> 3] = (flipped[bit >> 3] as number) ^ (1 << (bit & 7));
-    assert.throws(() => checkRecord("key", key, flipped, value.length), CorruptRecord);
+    assert.throws(() => checkRecord("key", key, storedOf(flipped)), CorruptRecord);
   }
   const ab = recordChecksum(Buffer.from("ab"), Buffer.from("c"), 1);
   assert.notEqual(ab, recordChecksum(Buffer.from("a"), Buffer.from("bc"), 2));

@@ -24,29 +24,37 @@ export function rowChecksum(row: Uint8Array, keyAt: number, valueAt: number, end
   return xxh32(xxh32(valueAt - keyAt, row, keyAt, valueAt), row, valueAt, end);
 }
 
-/** Throws CorruptRecord if the checksum after the value in `stored` does not match. */
-export function checkRecord(
-  table: Table,
-  key: Buffer,
-  stored: Uint8Array,
-  valueBytes: number,
-): void {
-  const at = valueBytes;
+/** A value as it is stored, followed by its checksum: the `size` bytes from `at` in `bytes`. */
+export interface Stored {
+  readonly bytes: Buffer;
+  readonly at: number;
+  readonly size: number;
+}
+
+export function storedOf(bytes: Buffer): Stored {
+  return { bytes, at: 0, size: bytes.length };
+}
+
+export function bytesOf({ bytes, at, size }: Stored): Buffer {
+  return bytes.subarray(at, at + size);
+}
+
+/** Returns the size of the value. Throws CorruptRecord if its checksum does not match. */
+export function checkRecord(table: Table, key: Buffer, { bytes, at, size }: Stored): number {
+  const valueBytes = size - CHECKSUM_BYTES;
+  if (valueBytes < 0) throw new CorruptRecord(table, Buffer.from(key), 0, 0);
+  const end = at + valueBytes;
   const wanted =
-    ((stored[at] as number) |
-      ((stored[at + 1] as number) << 8) |
-      ((stored[at + 2] as number) << 16) |
-      ((stored[at + 3] as number) << 24)) >>>
-    0;
-  const found = recordChecksum(key, stored, valueBytes);
-  if (found === wanted) return;
-  throw new CorruptRecord(table, Buffer.from(key), found, wanted);
+    (bytes[end] as number) |
+    ((bytes[end + 1] as number) << 8) |
+    ((bytes[end + 2] as number) << 16) |
+    ((bytes[end + 3] as number) << 24);
+  const found = xxh32(xxh32(key.length, key), bytes, at, end);
+  if ((found | 0) === wanted) return valueBytes;
+  throw new CorruptRecord(table, Buffer.from(key), found, wanted >>> 0);
 }
 
 /** Verifies `stored` and returns a view of it without the checksum. Throws CorruptRecord. */
 export function checkedValue(table: Table, key: Buffer, stored: Buffer): Buffer {
-  const valueBytes = stored.length - CHECKSUM_BYTES;
-  if (valueBytes < 0) throw new CorruptRecord(table, key, 0, 0);
-  checkRecord(table, key, stored, valueBytes);
-  return stored.subarray(0, valueBytes);
+  return stored.subarray(0, checkRecord(table, key, storedOf(stored)));
 }

@@ -31,7 +31,7 @@ import { checkHeader } from "./page-file.ts";
 import { rowsOf } from "./lmdb-rows.ts";
 import { requireMapSpace } from "./map-space.ts";
 import { PageScan } from "./page-scan.ts";
-import { checkedValue, withChecksum } from "./record-checksum.ts";
+import { bytesOf, checkRecord, withChecksum } from "./record-checksum.ts";
 import { type Row, type Table, TABLE_NAMES } from "./types.ts";
 
 /**
@@ -105,11 +105,12 @@ function* recordsIn(source: Environment, descriptor: number, compressor?: Compre
   try {
     const scan = new PageScan({ descriptor, root: keyTableRoot(source, transaction) });
     while (scan.next()) {
-      const { key, size } = scan;
-      let value = scan.stored();
-      if (decompressor !== undefined && isCompressed(value, size)) {
+      const { key } = scan;
+      const stored = scan.stored();
+      let value = bytesOf(stored);
+      if (decompressor !== undefined && isCompressed(stored)) {
         value = decompressor.uncompressedRow(key, value);
-      } else checkedValue("key", key, value);
+      } else checkRecord("key", key, stored);
       yield { key, value: compressor?.compress(value) ?? value };
     }
   } finally {

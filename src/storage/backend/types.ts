@@ -87,20 +87,12 @@ export interface PackedRows {
 export interface ReadView {
   readonly applied: AppliedPoint;
   get(table: Table, key: Buffer): Buffer | undefined;
-  /** Like Backend.scan. If `isBorrowed`, the next such scan may overwrite the values. */
-  scan(
-    table: Table,
-    lo: Buffer,
-    hi: Buffer | undefined,
-    limit: number,
-    bytesMax?: number,
-    isBorrowed?: boolean,
-  ): Row[];
+  /** Like Backend.scan. */
+  scan(table: Table, lo: Buffer, hi: Buffer | undefined, limit: number, bytesMax?: number): Row[];
   /**
-   * Yields the first rows of table `key` in [lo, hi), read and verified on another thread. Each
-   * slice is valid until the next is requested. The iteration may stop early, for example at a
-   * corrupt row, and yields nothing for a small store. The caller must read the rest with `scan`,
-   * which reports any corruption.
+   * Yields the first rows of table `key` in [lo, hi), which for a large store are read and verified
+   * on another thread. Each slice is valid until the next is requested. The iteration may stop
+   * early, for example at a corrupt row, so use it through `scanRecords`.
    */
   packedRecords?(lo: Buffer, hi: Buffer): AsyncIterable<PackedRows>;
   close(): void;

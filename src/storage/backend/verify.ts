@@ -31,7 +31,7 @@ export function verifyFile(
   let bytes = 0;
   while (scan.next()) {
     const { key } = scan;
-    if (bytes >= bytesMax) return { bytes, next: key };
+    if (bytes >= bytesMax) return { bytes, next: Buffer.from(key) };
     bytes += key.length + verifiedValue(decompressor, "key", key, scan.stored(), true).length;
   }
   return { bytes, next: undefined };

@@ -10,7 +10,7 @@
  * longer run. A branch has at least two children (the last of a level may have one), so each level
  * is smaller than the one below, however long the keys are.
  */
-import { assert } from "#base";
+import { assert, compareShort, copyShort } from "#base";
 import {
   ELEMENT_BYTES,
   ELEMENTS_MAX,
@@ -118,8 +118,7 @@ export class PageDraft {
   addRow(key: Buffer, value: Uint8Array, valueBytes: number): void {
     const at = this.#place(key, valueBytes);
     const end = this.dataBytes;
-    if (value instanceof Buffer) value.copy(this.data, end, 0, valueBytes);
-    else this.data.set(value.subarray(0, valueBytes), end);
+    this.data.set(valueBytes === value.length ? value : value.subarray(0, valueBytes), end);
     this.dataBytes = end + valueBytes;
     this.elements.writeUInt32LE(end - key.length, at + 4);
     this.elements.writeUInt32LE(key.length, at + 8);
@@ -141,7 +140,7 @@ export class PageDraft {
     if (wanted > this.data.length) this.data = grown(this.data, wanted + wanted / 4);
     if (this.count === 0) this.firstKey = Buffer.from(key);
     this.count += 1;
-    key.copy(this.data, this.dataBytes);
+    copyShort(key, this.data, this.dataBytes);
     this.dataBytes += key.length;
     return at;
   }
@@ -167,11 +166,12 @@ export class TreeBuilder {
     if (key.length === 0 || key.length > KEY_BYTES_MAX) {
       throw new Error(`a bbolt key has 1 to ${KEY_BYTES_MAX} bytes, this one ${key.length}`);
     }
-    if (this.#newestBytes > 0 && key.compare(this.#newest, 0, this.#newestBytes) <= 0) {
+    if (compareShort(key, 0, key.length, this.#newest, 0, this.#newestBytes) <= 0) {
       const before = this.#newest.toString("hex", 0, this.#newestBytes);
       throw new Error(`row ${key.toString("hex")} comes after row ${before}`);
     }
-    this.#newestBytes = key.copy(this.#newest);
+    copyShort(key, this.#newest, 0);
+    this.#newestBytes = key.length;
     this.rowCount += 1;
     const leaf = this.#levels[0] as PageDraft;
     const added = ELEMENT_BYTES + key.length + valueBytes;

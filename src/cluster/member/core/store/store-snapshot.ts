@@ -1,7 +1,15 @@
 /**
  * Exports a consistent view of the whole store, as a bbolt file (MA-07) or as etcd's hash (MA-05).
  */
-import { type Backend, type ReadView, scanInSlices, type Table, TABLES } from "#backend";
+import {
+  type Backend,
+  type ReadView,
+  type Row,
+  scanInSlices,
+  scanRecords,
+  type Table,
+  TABLES,
+} from "#backend";
 import { freeBuffer } from "#base";
 import { type Digests, type Timers, yieldToLoop } from "#io";
 import { openBboltSnapshot } from "#datadir";
@@ -57,8 +65,14 @@ export async function hashStore(backend: Backend, timers: Timers): Promise<numbe
 function bucketsOf(backend: Backend, view: ReadView, timers: Timers): BucketSource[] {
   const byName = [...TABLES].sort((a, b) => (a < b ? -1 : 1));
   const options = { pause: () => yieldToLoop(timers), prefetcher: backend };
+  // The checksum runs over keys and values alike, so a slice of them can pass for one value.
+  async function* joinedRecords(): AsyncGenerator<Row[], undefined> {
+    for await (const { bytes, ends } of scanRecords(view, options)) {
+      yield [{ key: Buffer.alloc(0), value: bytes.subarray(0, ends.at(-1)) }];
+    }
+  }
   const open = (table: Table) => {
-    const slices = scanInSlices(view, table, options);
+    const slices = table === "key" ? joinedRecords() : scanInSlices(view, table, options);
     return { next: async () => (await slices.next()).value };
   };
   return byName.map((table) => ({ name: table, open: () => open(table) }));
