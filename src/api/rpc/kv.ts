@@ -4,7 +4,7 @@
  * result. Range and RangeStream are in range.ts.
  */
 import { type EtcdError, errors } from "#errors";
-import { type ApplyResponse, isReadOnlyTxn, type ReadTxnOutcome, TXN_SLICE_BYTES } from "#apply";
+import { type ApplyResponse, isReadOnlyTxn, type ReadTxnOutcome } from "#apply";
 import { denials, keysOf } from "#audit/call-fields";
 import { SlicedTask } from "#base";
 import type { ServerStream } from "#grpc";
@@ -44,9 +44,7 @@ import { range, rangeStream } from "./range.ts";
 import { confirmingRoot, type Service } from "./service.ts";
 import { isSerializable, type Read, serveRead } from "./turns.ts";
 import { checkDeleteRange, checkPut, checkTxn } from "./validate.ts";
-
-/** Space for a response's header and counts. */
-const HEADER_BYTES_MAX = 128;
+import { finished, respondWhole } from "./whole-responses.ts";
 
 const POLICY = {
   ...ROOT_ONLY,
@@ -152,12 +150,13 @@ class WriteCall implements Waiter<ApplyResponse> {
         return call.respond(writer.view());
       case "deleteRange": {
         const { deleteRange } = response;
-        const bytes = sizeFramedPairs(deleteRange.prevKvs);
-        if (!call.canSend(bytes)) return;
-        if (mustWait(this.#context, call, () => this.#respond(response))) return;
-        resetWriterFor(this.#context, bytes);
-        encodeDeleteRangeResponse(writer, headerOf(member, deleteRange.revision), deleteRange);
-        return call.respond(writer.view());
+        const header = headerOf(member, deleteRange.revision);
+        return respondWhole(
+          this.#context,
+          call,
+          sizeFramedPairs(deleteRange.prevKvs),
+          (into, later) => encodeDeleteRangeResponse(into, header, deleteRange, later),
+        );
       }
       case "txn":
         return respondTxn(this.#context, call, response.txn);
@@ -235,16 +234,7 @@ function* finishTxn(
   call: ServerStream,
   task: SlicedTask<ReadTxnOutcome>,
 ): Read {
-  try {
-    let outcome: ReadTxnOutcome | undefined;
-    // Yield between the steps of the transaction. If it is waiting for the disk, yield that wait.
-    // Otherwise it has read a full slice, so report how much its result has grown.
-    do yield task.wait ?? { growthBytes: TXN_SLICE_BYTES };
-    while ((outcome = task.step()) === undefined);
-    answerTxn(context, call, outcome);
-  } finally {
-    task.cancel();
-  }
+  answerTxn(context, call, yield* finished(task));
 }
 
 function answerTxn(context: RpcContext, call: ServerStream, outcome: ReadTxnOutcome): void {
@@ -253,32 +243,11 @@ function answerTxn(context: RpcContext, call: ServerStream, outcome: ReadTxnOutc
 }
 
 function respondTxn(context: RpcContext, call: ServerStream, response: TxnResponse): void {
-  const { member, writer } = context;
-  const header = headerOf(member, response.revision);
+  const header = headerOf(context.member, response.revision);
   const bytes = sizeHeaderField(header) + sizeTxnResponseBody(response);
-  if (!call.canSend(bytes)) return;
-  if (mustWait(context, call, () => respondTxn(context, call, response))) return;
-  resetWriterFor(context, bytes);
-  encodeTxnResponse(writer, header, response);
-  call.respond(writer.view());
-}
-
-/**
- * Resets the writer for a response of `bytes`. It reports twice that size as allocated memory,
- * because the response is copied when it is encoded and again when it is sent.
- */
-function resetWriterFor({ member, writer }: RpcContext, bytes: number): void {
-  writer.reset();
-  member.memory?.allocates(2 * bytes);
-  // Allocate the full size now. Growing the buffer in steps would allocate twice as much in total.
-  writer.ensure(bytes + HEADER_BYTES_MAX);
-}
-
-/** Whether the connection's send buffer is full. If so, `again` is called when it drains. */
-function mustWait(context: RpcContext, call: ServerStream, again: () => void): boolean {
-  if (call.hasCapacity()) return false;
-  call.onDrain = () => attempt(context, call, again);
-  return true;
+  respondWhole(context, call, bytes, (writer, later) =>
+    encodeTxnResponse(writer, header, response, later),
+  );
 }
 
 function compact(context: RpcContext, call: ServerStream, bytes: Buffer): void {

@@ -1,13 +1,16 @@
 /** Floods of large reads hold a bounded amount of memory. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_APPLY_SETTINGS, startReadTxn } from "#apply";
+import { DEFAULT_APPLY_SETTINGS, startReadTxn, startSelection } from "#apply";
 import type { ByteWriter } from "#base";
 import { errors } from "#errors";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { openStore } from "#mvcc";
 import {
+  decodeTxnResponse,
   emptyRangeRequest,
+  keyValueKey,
+  keyValueValue,
   encodeRangeRequest,
   encodeTxnRequest,
   marshal,
@@ -16,6 +19,7 @@ import {
   type TxnRequest,
 } from "#wire";
 import { RpcFixture, seen } from "../../../test/support/fixtures/rpc.ts";
+import { Call } from "../../protocol/grpc/server-call.ts";
 import { RangeBuffers } from "./range-buffers.ts";
 
 const ALL = { ...emptyRangeRequest(), key: "k", rangeEnd: "l", serializable: true };
@@ -36,6 +40,7 @@ async function openFixture(keys: number) {
   Object.assign(rpc.member, {
     openRange: store.openRange.bind(store),
     readTxn: (request: TxnRequest) => startReadTxn(store, request, DEFAULT_APPLY_SETTINGS),
+    select: (request: RangeRequest) => startSelection(store, request, DEFAULT_APPLY_SETTINGS),
   });
   return rpc;
 }
@@ -102,12 +107,17 @@ test("Txn: a large read while memory is short → refused without waiting for an
   assert.equal(later.mock.callCount(), 0);
 });
 
-test("Txn: a large response → announced to the memory guard before it is copied", async () => {
+test("Txn: a large response → encoded in slices, so that it is never copied whole", async (t) => {
   const rpc = await openFixture(10);
-  let announced = 0;
-  const allocates = (bytes: number) => void (announced += bytes);
-  Object.assign(rpc.member, { memory: { allocates, refusalOf: allocates } });
+  const chunks = t.mock.method(Call.prototype, "sendChunk");
   const [response] = await callAll(rpc, "Txn", [TXN]);
-  assert.ok(response.length > 10 * VALUE_BYTES);
-  assert.equal(announced, 2 * response.length);
+  const [{ range }] = decodeTxnResponse(response).responses;
+  assert.deepEqual(
+    range.kvs.map((kv) =>
+      keyValueValue(kv).equals(Buffer.alloc(VALUE_BYTES, Number(keyValueKey(kv).slice(1)))),
+    ),
+    Array(10).fill(true),
+  );
+  const largest = Math.max(...chunks.mock.calls.map((call) => call.arguments[0].length));
+  assert.ok(largest > 0 && largest < 2 * VALUE_BYTES, `a chunk of ${largest} bytes`);
 });

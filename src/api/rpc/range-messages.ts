@@ -9,8 +9,6 @@ import { errors } from "#errors";
 import type { ServerStream } from "#grpc";
 import type { RangeCursor } from "#mvcc";
 import {
-  type EncodedKeyValue,
-  encodePair,
   encodeRangeHead,
   encodeRangeStreamHead,
   encodeRangeTail,
@@ -51,14 +49,6 @@ export interface OpenRange {
 interface Amount {
   records: number;
   bytes: number;
-}
-
-/** The records of a sorted or filtered range, in memory. */
-export interface Selected {
-  readonly lastFirst: EncodedKeyValue[];
-  /** The encoded size of the records in the response. */
-  readonly bytes: number;
-  readonly more: boolean;
 }
 
 /** Waits until the cursor's next batch can be read without a pause. */
@@ -148,30 +138,6 @@ export function* sendInManyMessages(
   } finally {
     held.release();
   }
-}
-
-/** Sends a sorted or filtered range. As in etcd, even a RangeStream gets it in one message. */
-export function* sendSelected(
-  { writer }: RpcContext,
-  call: ServerStream,
-  { header, count }: OpenRange,
-  { lastFirst, bytes, more }: Selected,
-  isStream: boolean,
-): Read {
-  const responseBytes = sizeRangeResponse(header, bytes, more, count);
-  writer.reset();
-  if (isStream) encodeRangeStreamHead(writer, responseBytes);
-  call.beginMessage(writer.length + responseBytes);
-  encodeRangeHead(writer, header);
-  for (let kv = lastFirst.pop(); kv !== undefined; kv = lastFirst.pop()) {
-    encodePair(writer, kv);
-    if (writer.length < RANGE_BUFFER_BYTES) continue;
-    yield call.sendChunk(writer.view()) ? undefined : "drain";
-    writer.reset();
-  }
-  encodeRangeTail(writer, more, count);
-  call.sendChunk(writer.view());
-  call.end();
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Every route of a range gives the result of a naive model, for all options. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_APPLY_SETTINGS, readShortRange, startReadTxn } from "#apply";
+import { DEFAULT_APPLY_SETTINGS, readShortRange, startReadTxn, startSelection } from "#apply";
 import { Prng } from "#base";
 import { EtcdError, errors } from "#errors";
 import type { RangeQuery } from "#mvcc";
@@ -139,6 +139,7 @@ async function setUp(prng: Prng, valueBytes: number) {
     range: (request: RangeRequest) => readShortRange(store, request),
     openRange: (query: RangeQuery) => store.openRange(query),
     readTxn: (request: TxnRequest) => startReadTxn(store, request, SETTINGS),
+    select: (request: RangeRequest) => startSelection(store, request, SETTINGS),
     proposal: (operation: RaftOperation) => {
       const result = fixture.apply(operation);
       return result instanceof EtcdError ? result : { result };

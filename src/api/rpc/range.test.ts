@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_APPLY_SETTINGS, readShortRange, startReadTxn } from "#apply";
+import { DEFAULT_APPLY_SETTINGS, readShortRange, startReadTxn, startSelection } from "#apply";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng, SlicedTask } from "#base";
 import { Code, errors } from "#errors";
@@ -45,6 +45,7 @@ async function openFixture(keys: number) {
   Object.assign(member, {
     openRange: store.openRange.bind(store),
     readTxn: (request: TxnRequest) => startReadTxn(store, request, SMALL_SLICES),
+    select: (request: RangeRequest) => startSelection(store, request, SMALL_SLICES),
   });
   return { rpc, backend, store, whole, prng };
 }
@@ -176,12 +177,18 @@ test("Range: a read in progress fails when the member is quarantined", async () 
   ] as const) {
     const { rpc, store } = await openFixture(3000);
     const { openRange } = store;
+    const quarantine = () =>
+      rpc.time.soon(() => {
+        rpc.member.isQuarantined = true;
+      });
     Object.assign(rpc.member, {
       openRange: (query: RangeQuery) => {
-        rpc.time.soon(() => {
-          rpc.member.isQuarantined = true;
-        });
+        quarantine();
         return openRange.call(store, query);
+      },
+      select: (request: RangeRequest) => {
+        quarantine();
+        return startSelection(store, request, SMALL_SLICES);
       },
     });
     const ends: string[] = [];

@@ -1,52 +1,30 @@
 /**
  * Serves KV.Range and KV.RangeStream. A request for one key or for a count is answered in one step.
  *
- * Any other range is read by a generator, which turns.ts runs in short slices. The generator opens
- * a cursor, sorts or filters the records if the request asks for that, and sends them (see
- * range-messages.ts).
+ * Any other range is read by a generator, which turns.ts runs in short slices. It streams the
+ * records from a cursor (range-messages.ts), unless they must first be sorted or filtered
+ * (whole-responses.ts).
  */
-import {
-  creationOrderOf,
-  dropsValues,
-  hasRevisionFilter,
-  isShortRange,
-  needsSelection,
-  queryOf,
-  Selection,
-} from "#apply";
-import { type Wait, WorkBudget } from "#base";
+import { hasRevisionFilter, isShortRange, needsSelection, queryOf } from "#apply";
+import { assert, type Wait } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { ServerStream } from "#grpc";
-import { type RangeCursor, withoutValue } from "#mvcc";
 import {
   decodeRangeRequest,
-  type EncodedKeyValue,
   encodeRangeResponse,
+  encodeRangeStreamHead,
   type RangeRequest,
   SortOrder,
   SortTarget,
-  sizeFramedPair,
   sizeFramedPairs,
+  sizeRangeResponse,
 } from "#wire";
 import { headerOf, type RpcContext, refuseCall } from "./context.ts";
 import { failCall } from "./status.ts";
-import {
-  prepared,
-  type Selected,
-  sendInManyMessages,
-  sendInOneMessage,
-  sendSelected,
-  uncompacted,
-} from "./range-messages.ts";
-import { READ_SLICE_BYTES, type Read, serveRead } from "./turns.ts";
+import { prepared, sendInManyMessages, sendInOneMessage, uncompacted } from "./range-messages.ts";
+import { type Read, serveRead } from "./turns.ts";
 import { checkRange } from "./validate.ts";
-
-/**
- * How many records a sorted or filtered range processes before it lets other calls run. This takes
- * about 0.5 ms.
- */
-const SELECTED_PER_SLICE = 128;
-const GROWTH = { growthBytes: READ_SLICE_BYTES };
+import { finished, respondWhole } from "./whole-responses.ts";
 
 export function range(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const request = decodeRangeRequest(bytes);
@@ -115,6 +93,7 @@ function* readRange(
   request: RangeRequest,
   isStream = false,
 ): Read {
+  if (needsSelection(request)) return yield* readSelection(context, call, request, isStream);
   const revision = context.member.currentRevision;
   const cursor = context.member.kv.openRange(queryOf(request, revision));
   if ("code" in cursor) return refuseCall(context, call, cursor);
@@ -122,65 +101,29 @@ function* readRange(
     yield* prepared(cursor);
     const count = uncompacted(cursor.count());
     const open = { request, cursor, count, header: headerOf(context.member, revision) };
-    if (needsSelection(request)) {
-      const selected = yield* select(call, request, cursor);
-      if (selected !== undefined) yield* sendSelected(context, call, open, selected, isStream);
-    } else if (isStream) yield* sendInManyMessages(context, call, open);
+    if (isStream) yield* sendInManyMessages(context, call, open);
     else yield* sendInOneMessage(context, call, open);
   } finally {
     cursor.close();
   }
 }
 
-/**
- * Reads a sorted or filtered range, keeping only the records that belong in the response. If they
- * exceed the response size limit, it fails the call and returns undefined.
- */
-function* select(
+/** Serves a sorted or filtered range. As in etcd, even a RangeStream gets it in one message. */
+function* readSelection(
+  context: RpcContext,
   call: ServerStream,
   request: RangeRequest,
-  cursor: RangeCursor,
-): Read<Selected | undefined> {
-  const selection = new Selection<EncodedKeyValue>(request);
-  const order = creationOrderOf(request);
-  const first = order && cursor.narrowToFirstCreated(order);
-  if (first !== undefined) yield* prepared(cursor);
-  let bytes = 0;
-  const pause = () => (bytes > READ_SLICE_BYTES ? GROWTH : undefined);
-  for (;;) {
-    bytes += selectSlice(cursor, selection);
-    if (!call.canSend(bytes)) return undefined;
-    if (cursor.isAtEnd || selection.isComplete) break;
-    yield pause();
-    yield* prepared(cursor);
-  }
-  // Close the cursor now, so that it does not block compaction during sorting and sending.
-  cursor.close();
-  const budget = new WorkBudget(SELECTED_PER_SLICE);
-  const sorting = selection.lastFirst(budget);
-  let sorted = sorting.next();
-  for (; sorted.done !== true; sorted = sorting.next()) yield pause();
-  const lastFirst = sorted.value;
-  if (dropsValues(request)) {
-    bytes = 0;
-    for (const [at, kv] of lastFirst.entries()) {
-      lastFirst[at] = withoutValue(kv);
-      bytes += sizeFramedPair(lastFirst[at].length);
-      if (budget.spend(1)) yield;
-    }
-  }
-  return { lastFirst, bytes, more: first?.more ?? selection.more };
-}
-
-/**
- * Reads the cursor's next batch of records into `selection`, which drops any that the response will
- * not include. Returns the change in the selection's encoded size, in bytes.
- */
-function selectSlice(cursor: RangeCursor, selection: Selection<EncodedKeyValue>): number {
-  let bytes = 0;
-  for (const kv of uncompacted(cursor.next(SELECTED_PER_SLICE, READ_SLICE_BYTES))) {
-    const dropped = selection.add(kv, kv);
-    bytes += sizeFramedPair(kv.length) - (dropped ? sizeFramedPair(dropped.length) : 0);
-  }
-  return bytes;
+  isStream: boolean,
+): Read {
+  const outcome = yield* finished(context.member.kv.select(request));
+  if ("code" in outcome) return refuseCall(context, call, outcome);
+  const [response] = outcome.responses;
+  assert(response?.kind === "range", "a range must be answered with a range");
+  const { kvs, more, count } = response.range;
+  const header = headerOf(context.member, outcome.revision);
+  const bytes = sizeRangeResponse(header, sizeFramedPairs(kvs), more, count);
+  respondWhole(context, call, bytes, (writer, later) => {
+    if (isStream) encodeRangeStreamHead(writer, bytes);
+    encodeRangeResponse(writer, header, response.range, later);
+  });
 }

@@ -71,7 +71,8 @@ function isSerializableRange(operation: RequestOp): boolean {
   return operation.kind === "range" && operation.range.serializable;
 }
 
-function drive(context: RpcContext, call: ServerStream, read: Read): void {
+/** Runs the first slice of a read at once, and the others in its client's turns. */
+export function drive(context: RpcContext, call: ServerStream, read: Read): void {
   const { memory, scheduler } = context.member;
   let pause: Pause;
   let isRunning = false;

@@ -59,3 +59,4 @@ export { scaledTimeoutMs, storePassMsMax } from "./scaled-timeout.ts";
 export { LogBudget } from "./log-budget.ts";
 export { userPem } from "./user-pem.ts";
 export { NAME_LENGTH_MAX, prefixLength } from "./key-prefix.ts";
+export { mergeSort } from "./merge-sort.ts";

@@ -40,14 +40,22 @@ export function borrowKeyValue(kv: KeyValue): EncodedKeyValue {
  * (`recordBytes`) and the other fields.
  */
 export function valueBytesOf(recordBytes: number, kv: Omit<KeyValue, "value">): number {
-  const numbers =
-    sizeFieldInt(kv.createRevision) + sizeFieldInt(kv.modRevision) + sizeFieldInt(kv.version);
-  const lease = sizeFieldBig(kv.lease);
   // Subtract the other fields and the value's tag. That leaves the value and its length prefix.
-  const rest = recordBytes - (1 + sizeOfBytes(kv.key.length)) - numbers - lease - 1;
+  const rest = recordBytes - sizeKeyOnlyPair(kv.key.length, kv, kv.lease) - 1;
   if (rest <= 0) return 0;
   const atLeast = rest - sizeOfUint(rest);
   return sizeOfBytes(atLeast) === rest ? atLeast : atLeast + 1;
+}
+
+/** The encoded size of a key-value without a value, whose key has `keyBytes` bytes. */
+export function sizeKeyOnlyPair(
+  keyBytes: number,
+  kv: Pick<KeyValue, "createRevision" | "modRevision" | "version">,
+  lease: bigint,
+): number {
+  const numbers =
+    sizeFieldInt(kv.createRevision) + sizeFieldInt(kv.modRevision) + sizeFieldInt(kv.version);
+  return (keyBytes === 0 ? 0 : 1 + sizeOfBytes(keyBytes)) + numbers + sizeFieldBig(lease);
 }
 
 export function decodeKeyValue(bytes: Buffer, lo = 0, hi = bytes.length): KeyValue {

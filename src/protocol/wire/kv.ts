@@ -31,6 +31,7 @@ import type {
   RangeRequest,
   ResponseHeader,
 } from "./messages.ts";
+import { encodePairs, type PairList } from "./range-response.ts";
 
 /* RangeRequest */
 
@@ -256,10 +257,11 @@ export function encodeDeleteRangeResponse(
   writer: ByteWriter,
   header: ResponseHeader,
   response: DeleteRangeResponse,
+  later?: PairList[],
 ): void {
   encodeHeaderField(writer, header); // Field 1
   fieldInt(writer, 16, response.deleted); // Field 2
-  for (const kv of response.prevKvs) encodePairField(writer, 26, kv); // Field 3
+  encodePairs(writer, response.prevKvs, later, 26); // Field 3
 }
 
 /**

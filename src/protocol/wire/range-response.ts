@@ -20,9 +20,10 @@ export function encodeRangeResponse(
   writer: ByteWriter,
   header: ResponseHeader,
   response: RangeResponse,
+  later?: PairList[],
 ): void {
   encodeRangeHead(writer, header);
-  encodePairs(writer, response.kvs);
+  encodePairs(writer, response.kvs, later);
   encodeRangeTail(writer, response.more, response.count);
 }
 
@@ -52,9 +53,9 @@ export function encodeRangeHead(writer: ByteWriter, header: ResponseHeader): voi
   encodeHeaderField(writer, header); // Field 1
 }
 
-/** Writes one key-value with its tag and length. */
-export function encodePair(writer: ByteWriter, pair: EncodedKeyValue): void {
-  writer.byte(18); // Field 2
+/** Writes one key-value with its tag and length. The tag is that of a range by default. */
+export function encodePair(writer: ByteWriter, pair: EncodedKeyValue, tag = 18): void {
+  writer.byte(tag);
   writer.bytes(pair);
 }
 
@@ -92,15 +93,33 @@ export function sizeFramedPairs(kvs: readonly EncodedKeyValue[]): number {
   return size;
 }
 
-export function encodePairs(writer: ByteWriter, kvs: readonly EncodedKeyValue[]): void {
-  for (const pair of kvs) encodePair(writer, pair);
+/** A repeated field of key-values that was left out of a message, and belongs at offset `at`. */
+export interface PairList {
+  readonly at: number;
+  readonly tag: number;
+  readonly kvs: EncodedKeyValue[];
+}
+
+/** Writes a repeated field of key-values, or adds it to `later` for the caller to send in parts. */
+export function encodePairs(
+  writer: ByteWriter,
+  kvs: EncodedKeyValue[],
+  later?: PairList[],
+  tag = 18,
+): void {
+  if (later !== undefined) return void later.push({ at: writer.length, tag, kvs });
+  for (const pair of kvs) encodePair(writer, pair, tag);
 }
 
 /* Inside a transaction */
 
-export function encodeInnerRangeResponse(writer: ByteWriter, response: RangeResponse): void {
+export function encodeInnerRangeResponse(
+  writer: ByteWriter,
+  response: RangeResponse,
+  later?: PairList[],
+): void {
   encodeInnerHeaderField(writer, response.revision);
-  encodePairs(writer, response.kvs);
+  encodePairs(writer, response.kvs, later);
   encodeRangeTail(writer, response.more, response.count);
 }
 

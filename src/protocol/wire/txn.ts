@@ -38,6 +38,8 @@ import type {
 } from "./messages.ts";
 import {
   encodeInnerRangeResponse,
+  encodePairs,
+  type PairList,
   readRangeResponse,
   sizeFramedPair,
   sizeInnerRangeResponse,
@@ -242,27 +244,37 @@ export function encodeTxnResponse(
   writer: ByteWriter,
   header: ResponseHeader,
   response: TxnResponse,
+  later?: PairList[],
 ): void {
   encodeHeaderField(writer, header); // Field 1
-  encodeTxnResponseBody(writer, response);
+  encodeTxnResponseBody(writer, response, later);
 }
 
-function encodeTxnResponseBody(writer: ByteWriter, response: TxnResponse): void {
+function encodeTxnResponseBody(
+  writer: ByteWriter,
+  response: TxnResponse,
+  later?: PairList[],
+): void {
   fieldBool(writer, 16, response.succeeded); // Field 2
   for (const op of response.responses) {
     const inner = sizeInner(op);
     writer.byte(26); // Field 3
     writer.uint(1 + sizeOfUint(inner) + inner);
-    encodeResponseOp(writer, op, inner);
+    encodeResponseOp(writer, op, inner, later);
   }
 }
 
-function encodeResponseOp(writer: ByteWriter, op: ResponseOp, size: number): void {
+function encodeResponseOp(
+  writer: ByteWriter,
+  op: ResponseOp,
+  size: number,
+  later?: PairList[],
+): void {
   switch (op.kind) {
     case "range":
       writer.byte(10); // Field 1
       writer.uint(size);
-      encodeInnerRangeResponse(writer, op.range);
+      encodeInnerRangeResponse(writer, op.range, later);
       break;
     case "put":
       writer.byte(18); // Field 2
@@ -275,13 +287,13 @@ function encodeResponseOp(writer: ByteWriter, op: ResponseOp, size: number): voi
       writer.uint(size);
       encodeInnerHeaderField(writer, op.deleteRange.revision);
       fieldInt(writer, 16, op.deleteRange.deleted);
-      for (const kv of op.deleteRange.prevKvs) encodePairField(writer, 26, kv);
+      encodePairs(writer, op.deleteRange.prevKvs, later, 26);
       break;
     case "txn":
       writer.byte(34); // Field 4
       writer.uint(size);
       encodeInnerHeaderField(writer, op.txn.revision);
-      encodeTxnResponseBody(writer, op.txn);
+      encodeTxnResponseBody(writer, op.txn, later);
       break;
   }
 }

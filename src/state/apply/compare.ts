@@ -11,11 +11,8 @@ import {
   CompareResult,
   CompareTarget,
   type EncodedKeyValue,
-  keyValueCreateRevision,
   keyValueLease,
-  keyValueModRevision,
   keyValueValue,
-  keyValueVersion,
 } from "#wire";
 import { type PagedView, RangePages, RecordsAhead, unitsToRead } from "./range-pages.ts";
 
@@ -42,9 +39,11 @@ export function* holdAll(
       for (let at = 0; at < page.length; at += 1) {
         const wait = ahead.reach(at);
         if (wait !== undefined) yield wait;
-        const kv = (page[at] as RecordRef).read();
-        if (budget.spend(unitsToRead(kv))) yield;
-        if (!holdsFor(compare, kv)) return false;
+        const ref = page[at] as RecordRef;
+        const kv = keysOnly ? undefined : ref.read();
+        if (budget.spend(kv === undefined ? 1 : unitsToRead(kv))) yield;
+        const order = kv === undefined ? orderOfIndexed(compare, ref) : orderOfStored(compare, kv);
+        if (!hasResult(compare.result, order)) return false;
       }
     }
     if (!isMissing) continue;
@@ -69,20 +68,22 @@ function holdsForMissing(compare: Compare): boolean {
   }
 }
 
-function holdsFor(compare: Compare, kv: EncodedKeyValue): boolean {
+function orderOfStored(compare: Compare, kv: EncodedKeyValue): number {
+  return compare.target === CompareTarget.VALUE
+    ? Buffer.compare(keyValueValue(kv), valueOperand(compare))
+    : orderOf(keyValueLease(kv), leaseOperand(compare));
+}
+
+function orderOfIndexed(compare: Compare, ref: RecordRef): number {
   switch (compare.target) {
-    case CompareTarget.VALUE:
-      return hasResult(compare.result, Buffer.compare(keyValueValue(kv), valueOperand(compare)));
-    case CompareTarget.LEASE:
-      return hasResult(compare.result, orderOf(keyValueLease(kv), leaseOperand(compare)));
     case CompareTarget.VERSION:
-      return hasResult(compare.result, orderOf(keyValueVersion(kv), numberOperand(compare)));
+      return orderOf(ref.version, numberOperand(compare));
     case CompareTarget.CREATE:
-      return hasResult(compare.result, orderOf(keyValueCreateRevision(kv), numberOperand(compare)));
+      return orderOf(ref.createRevision, numberOperand(compare));
     case CompareTarget.MOD:
-      return hasResult(compare.result, orderOf(keyValueModRevision(kv), numberOperand(compare)));
+      return orderOf(ref.modRevision, numberOperand(compare));
     default:
-      return hasResult(compare.result, 0);
+      return 0;
   }
 }
 

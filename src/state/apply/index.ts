@@ -7,16 +7,14 @@ export {
   writeMembership,
 } from "./member-table.ts";
 export { isShortRange, readShortRange } from "./range.ts";
+export { hasMore, hasRevisionFilter, needsSelection, queryOf } from "./selection.ts";
 export {
-  dropsValues,
-  hasMore,
-  hasRevisionFilter,
-  needsSelection,
-  creationOrderOf,
-  queryOf,
-  Selection,
-} from "./selection.ts";
-export { isReadOnlyTxn, type ReadTxnOutcome, startReadTxn, TXN_SLICE_BYTES } from "./read-txn.ts";
+  isReadOnlyTxn,
+  type ReadTxnOutcome,
+  startReadTxn,
+  startSelection,
+  TXN_SLICE_BYTES,
+} from "./read-txn.ts";
 export { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 export type { StoredFeature } from "#feature";
 export {

@@ -2,8 +2,14 @@
 import type { Key } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { RangeQuery, Store } from "#mvcc";
-import { type RangeRequest, type RangeResponse, SortOrder, SortTarget } from "#wire";
-import { isWanted } from "./selection.ts";
+import {
+  decodeKeyValue,
+  type RangeRequest,
+  type RangeResponse,
+  SortOrder,
+  SortTarget,
+} from "#wire";
+import { hasRevisionFilter, isWanted } from "./selection.ts";
 
 /** Whether the response holds at most one record, so that sort and limit do not matter. */
 export function isShortRange(request: RangeRequest): boolean {
@@ -16,7 +22,8 @@ export function readShortRange(store: Store, request: RangeRequest): RangeRespon
   if (outcome.kind === "compacted") return errors.Compacted;
   if (outcome.kind === "future") return errors.FutureRev;
   const { kvs, count } = outcome;
-  if (kvs[0] !== undefined && !isWanted(kvs[0], request)) kvs.pop();
+  const isFiltered = kvs[0] !== undefined && hasRevisionFilter(request);
+  if (isFiltered && !isWanted(decodeKeyValue(kvs[0] as Buffer), request)) kvs.pop();
   return { revision: store.currentRevision, kvs, more: false, count };
 }
 

@@ -38,6 +38,23 @@ export function startReadTxn(
   return SlicedTask.start(pinned(store, txn, read(store, txn, settings)));
 }
 
+/**
+ * Reads a sorted or filtered range. Its response is streamed, and its caller watches the memory, so
+ * it may have any size that gRPC allows.
+ */
+export function startSelection(
+  store: Store,
+  range: RangeRequest,
+  { sliceUnits }: ApplySettings = DEFAULT_APPLY_SETTINGS,
+): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
+  const operation = {
+    kind: "range",
+    range: { ...range, revision: Math.max(0, range.revision) },
+  } as const;
+  const settings = { ...DEFAULT_APPLY_SETTINGS, sliceUnits, unmeasuredRecordsMax: Infinity };
+  return startReadTxn(store, { compare: [], success: [operation], failure: [] }, settings);
+}
+
 function* read(store: Store, txn: TxnRequest, settings: ApplySettings): Sliced<ReadTxnOutcome> {
   const view = viewOf(store);
   const revisions = { currentRevision: view.revision, compactRevision: store.compactRevision };

@@ -1,13 +1,13 @@
 /**
  * Collects the records of one response: the results of ranges, and the prev_kv of writes.
  *
- * While the operations run, records are only located and measured. They are read at the end, and
- * only if the whole response is within its limits, so an oversized response is never built. Nothing
+ * While the operations run, records are only located. At the end they are measured, and read only
+ * if the whole response is within its limits, so an oversized response is never built. Nothing
  * here changes the state: a write takes effect whether or not its response can be sent.
  */
 import { type Key, type Sliced, waitFor, type WorkBudget } from "#base";
 import { Code, EtcdError } from "#errors";
-import { LoadedRecord, type RangeQuery, type RecordRef, withoutValue } from "#mvcc";
+import { type Prefetching, type RangeQuery, type RecordRef, withoutValue } from "#mvcc";
 import { type EncodedKeyValue, type RangeRequest, type RangeResponse, sizeFramedPair } from "#wire";
 import { type PagedView, RangePages, RecordsAhead, unitsToRead } from "./range-pages.ts";
 import { pointQuery } from "./range.ts";
@@ -24,11 +24,14 @@ export interface ResponseSettings {
   readonly bytesMax: number;
   /** The most records in a response. Limited because each record is an object on the V8 heap. */
   readonly recordsMax: number;
+  /** Up to this many records are read without being measured, which would look each up twice. */
+  readonly unmeasuredRecordsMax: number;
 }
 
 interface Unread {
-  /** The records to read, last first, so that each can be popped and freed as it is read. */
+  readonly store: Prefetching;
   readonly refs: RecordRef[];
+  readonly dropsValues?: boolean;
   readonly take: (kv: EncodedKeyValue) => void;
 }
 
@@ -38,7 +41,6 @@ export class ResponseRecords {
   readonly #settings: ResponseSettings;
   readonly #budget: WorkBudget;
   #unread: Unread[] = [];
-  #bytes = 0;
   #records = 0;
 
   constructor(settings: ResponseSettings, budget: WorkBudget) {
@@ -49,7 +51,7 @@ export class ResponseRecords {
   /** Locates the current record of `key`, if any. `read` later passes the record to `take`. */
   point(view: PagedView, key: Key, take: (kv: EncodedKeyValue) => void): void {
     const refs = view.locate(pointQuery(key));
-    if (refs.every((ref) => this.#admits(ref))) this.#unread.push({ refs, take });
+    this.#add({ store: view.prefetching, refs, take });
   }
 
   /** The response to a validated request. `kvs` is filled later, by `read`. */
@@ -71,90 +73,97 @@ export class ResponseRecords {
     const narrowed = first?.key === undefined ? query : { ...query, key: first.key, rangeEnd: "" };
     const refs = yield* this.#select(view, narrowed, request, response);
     response.more ||= first?.more === true;
-    this.#unread.push({ refs, take: (kv) => void response.kvs.push(kv) });
+    const take = (kv: EncodedKeyValue): void => void response.kvs.push(kv);
+    this.#add({ store: view.prefetching, refs, dropsValues: dropsValues(request), take });
     return response;
   }
 
   /** Reads all located records, unless the response is over a limit. */
   *read(): Sliced<void> {
-    if (this.tooLarge !== undefined) return;
-    for (const { refs, take } of this.#unread) {
-      for (let ref = refs.pop(); ref !== undefined; ref = refs.pop()) {
-        const kv = ref.read();
-        take(kv);
-        if (this.#budget.spend(unitsToRead(kv))) yield;
+    if (this.#records > this.#settings.unmeasuredRecordsMax) yield* this.#pass(false);
+    yield* this.#pass(true);
+  }
+
+  /** Measures or reads each record, until they exceed the size of a response. */
+  *#pass(isRead: boolean): Sliced<void> {
+    let bytes = 0;
+    for (const { store, refs, dropsValues: isKeyOnly, take } of this.#unread) {
+      const ahead = new RecordsAhead(store, refs);
+      for (let at = 0; at < refs.length; at += 1) {
+        const wait = ahead.reach(at);
+        if (wait !== undefined) yield wait;
+        const ref = refs[at] as RecordRef;
+        const stored = isRead || isKeyOnly === true ? ref.read() : undefined;
+        const kv = stored !== undefined && isKeyOnly === true ? withoutValue(stored) : stored;
+        bytes += sizeFramedPair(kv?.length ?? ref.sizeBytes());
+        if (bytes > this.#settings.bytesMax) return this.#refuseBytes(bytes);
+        if (isRead) take(kv as EncodedKeyValue);
+        if (this.#budget.spend(stored === undefined ? 1 : unitsToRead(stored))) yield;
       }
     }
   }
 
-  /** Selects the records for the response, in reverse order. Sets `response.more`. */
+  /** Selects the records for the response. Sets `response.more`. */
   *#select(
     view: PagedView,
     query: RangeQuery,
     request: RangeRequest,
     response: RangeResponse,
   ): Sliced<RecordRef[]> {
-    const selection = needsSelection(request) ? new Selection<RecordRef>(request) : undefined;
+    const selection = needsSelection(request) ? new Selection(request) : undefined;
     const refs: RecordRef[] = [];
-    const pages = new RangePages(view, query);
-    walk: while (!pages.isAtEnd) {
+    for (const pages = new RangePages(view, query); !pages.isAtEnd;) {
       const page = pages.next();
-      if (pages.isCut) yield;
-      const ahead = new RecordsAhead(view.prefetching, page);
-      for (let at = 0; at < page.length; at += 1) {
-        const wait = ahead.reach(at);
-        if (wait !== undefined) yield wait;
-        let ref = page[at] as RecordRef;
-        if (selection === undefined) {
-          if (this.#budget.spend(1)) yield;
-          refs.push(ref);
-        } else {
-          let dropped: RecordRef | undefined;
-          if (selection.isByCreate && ref.createRevision !== undefined) {
-            if (this.#budget.spend(1)) yield;
-            dropped = selection.addByCreate(ref.createRevision, ref);
-          } else {
-            const kv = ref.read();
-            if (this.#budget.spend(unitsToRead(kv))) yield;
-            if (dropsValues(request)) ref = new LoadedRecord(ref.key, withoutValue(kv));
-            dropped = selection.add(kv, ref);
-          }
-          if (selection.isComplete) break walk;
-          if (dropped === ref) continue;
-          if (dropped !== undefined) this.#count(dropped, -1);
-        }
-        if (!this.#admits(ref)) return [];
-      }
+      if (selection === undefined) refs.push(...page);
+      else yield* this.#selectFrom(page, selection, view.prefetching);
+      if (this.#budget.spend(selection === undefined ? page.length : 0) || pages.isCut) yield;
+      if (!this.#admits(selection?.size ?? refs.length)) return [];
+      if (selection?.isComplete === true) break;
     }
     response.more = selection?.more ?? hasMore(request, response.count);
-    return selection === undefined ? refs.reverse() : yield* selection.lastFirst(this.#budget);
+    return selection === undefined ? refs : yield* selection.finish(this.#budget);
   }
 
-  #count(ref: RecordRef, sign: 1 | -1): void {
-    this.#bytes += sign * sizeFramedPair(ref.sizeBytes());
-    this.#records += sign;
+  *#selectFrom(page: RecordRef[], selection: Selection, store: Prefetching): Sliced<void> {
+    if (store.isCold) yield* waitFor(store.prefetch(page.filter((ref) => selection.reads(ref))));
+    for (let at = 0; at < page.length && !selection.isComplete; at += 1) {
+      if (this.#budget.spend(selection.add(page[at] as RecordRef))) yield;
+      if (selection.needsTrim) yield* selection.trim(this.#budget);
+      // Until it is trimmed, a selection may hold twice the values of its response.
+      const { heldBytes } = selection;
+      if (heldBytes > 2 * this.#settings.bytesMax) return this.#refuseBytes(heldBytes);
+    }
   }
 
-  /**
-   * Adds the record to the response's size. Returns whether the response is still within its
-   * limits.
-   */
-  #admits(ref: RecordRef): boolean {
-    if (this.tooLarge !== undefined) return false;
-    this.#count(ref, 1);
-    const { bytesMax, recordsMax } = this.#settings;
-    if (this.#bytes <= bytesMax && this.#records <= recordsMax) return true;
-    const text =
-      this.#bytes > bytesMax
-        ? `grpc: trying to send message larger than max (${this.#bytes} vs. ${bytesMax})`
-        : `holdfast: the response has more than ${recordsMax} key-value pairs, too many for this ` +
-          "member's heap; any writes of the request were done; ask for fewer keys at a time";
+  #add(unread: Unread): void {
+    if (!this.#admits(unread.refs.length)) return;
+    this.#records += unread.refs.length;
+    this.#unread.push(unread);
+  }
+
+  /** Whether the response stays within its limits with this many more records. */
+  #admits(records: number): boolean {
+    const { recordsMax } = this.#settings;
+    if (this.tooLarge === undefined && this.#records + records > recordsMax) {
+      this.#refuse(
+        `holdfast: the response has more than ${recordsMax} key-value pairs, too many for this ` +
+          "member's heap; any writes of the request were done; ask for fewer keys at a time",
+      );
+    }
+    return this.tooLarge === undefined;
+  }
+
+  #refuseBytes(bytes: number): void {
+    const { bytesMax } = this.#settings;
+    this.#refuse(`grpc: trying to send message larger than max (${bytes} vs. ${bytesMax})`);
+  }
+
+  #refuse(text: string): void {
     /**
      * The response is too large to send, or to build in the member's heap. Any writes in the
      * request took effect. Ask for fewer keys at a time. See [Limits](docs/limits.md).
      */
     this.tooLarge = new EtcdError("ResponseTooLarge", Code.RESOURCE_EXHAUSTED, text);
     this.#unread = [];
-    return false;
   }
 }

@@ -1,21 +1,12 @@
 /**
  * Filters, sorts and then limits the records of a range (KV-02, KV-04, KV-08), for every kind of
  * request. The caller runs the query from `queryOf(request)` and passes the records through a
- * `Selection`. Each step costs only a few comparisons, so the work can be split into slices
- * anywhere.
+ * `Selection`.
  */
-import { Heap, type Sliced, type WorkBudget } from "#base";
-import type { ByCreation, RangeQuery } from "#mvcc";
-import {
-  type EncodedKeyValue,
-  keyValueCreateRevision,
-  keyValueModRevision,
-  keyValueValue,
-  keyValueVersion,
-  type RangeRequest,
-  SortOrder,
-  SortTarget,
-} from "#wire";
+import { mergeSort, type Sliced, type WorkBudget } from "#base";
+import type { ByCreation, RangeQuery, RecordRef } from "#mvcc";
+import { keyValueValue, type RangeRequest, SortOrder, SortTarget } from "#wire";
+import { unitsToRead } from "./range-pages.ts";
 
 /** Whether the query's records must be filtered or sorted before they form the response. */
 export function needsSelection(request: RangeRequest): boolean {
@@ -70,113 +61,130 @@ export function hasRevisionFilter(request: RangeRequest): boolean {
 }
 
 /** Whether a record passes the request's filters. */
-export function isWanted(kv: EncodedKeyValue, request: RangeRequest): boolean {
-  if (!hasRevisionFilter(request)) return true;
-  const { minModRevision, maxModRevision } = request;
-  const mod = keyValueModRevision(kv);
-  if (maxModRevision !== 0 && mod > maxModRevision) return false;
-  if (minModRevision !== 0 && mod < minModRevision) return false;
-  return isCreateWanted(keyValueCreateRevision(kv), request);
+export function isWanted(
+  record: Pick<RecordRef, "createRevision" | "modRevision">,
+  request: RangeRequest,
+): boolean {
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
+  if (maxModRevision !== 0 && record.modRevision > maxModRevision) return false;
+  if (minModRevision !== 0 && record.modRevision < minModRevision) return false;
+  if (maxCreateRevision !== 0 && record.createRevision > maxCreateRevision) return false;
+  return minCreateRevision === 0 || record.createRevision >= minCreateRevision;
 }
 
-function isCreateWanted(create: number, request: RangeRequest): boolean {
-  const { minCreateRevision, maxCreateRevision } = request;
-  if (maxCreateRevision !== 0 && create > maxCreateRevision) return false;
-  return minCreateRevision === 0 || create >= minCreateRevision;
-}
+/** With a limit, a selection is trimmed once it has doubled, and grown by at least this much. */
+const UNTRIMMED = { records: 256, bytes: 1024 * 1024 };
 
-interface Ranked<T> {
-  readonly item: T;
-  readonly field: number | Buffer;
-  /** The record's position in key order. It breaks ties, even in a descending sort. */
-  readonly number: number;
-  position: number;
-}
+/** What a record is sorted by. */
+type Field = number | Buffer;
 
-/** Filters, sorts and limits the records of a range. `T` is the caller's handle for a record. */
-export class Selection<T> {
-  /** Whether the limit cut off matching records. Final once all records are added. */
-  more = false;
+/** Filters, sorts and limits the records of a range. It reads only what the key index lacks. */
+export class Selection {
+  /** The total size of the values that are held for sorting. */
+  heldBytes = 0;
   readonly #request: RangeRequest;
-  /**
-   * The kept records, with the one that sorts last on top. Undefined if the records arrive already
-   * sorted.
-   */
-  readonly #heap: Heap<Ranked<T>> | undefined;
-  readonly #items: T[] = [];
+  readonly #sign: number;
+  /** The kept records. Those with equal fields are in key order, even in a descending sort. */
+  #refs: RecordRef[] = [];
+  #fields: Field[] = [];
+  /** The field of the last record within the limit, as of the last trim. */
+  #last: Field | undefined;
+  #trimmedBytes = 0;
   #matching = 0;
 
   constructor(request: RangeRequest) {
     this.#request = request;
-    if (request.sortTarget === SortTarget.KEY) return;
-    const sign = request.sortOrder === SortOrder.DESCEND ? -1 : 1;
-    this.#heap = new Heap<Ranked<T>>({
-      before: (a, b) => (compareFields(a.field, b.field) * sign || a.number - b.number) > 0,
-      positionOf: (item) => item.position,
-      place: (item, position) => {
-        item.position = position;
-      },
-    });
+    this.#sign = request.sortOrder === SortOrder.DESCEND ? -1 : 1;
+  }
+
+  /** Whether the limit cut off matching records. Final once all records are added. */
+  get more(): boolean {
+    return hasMore(this.#request, this.#matching);
   }
 
   /** Whether the selection is final, so that adding more records cannot change it. */
   get isComplete(): boolean {
-    return this.more && this.#heap === undefined;
+    return this.#request.sortTarget === SortTarget.KEY && this.more;
   }
 
-  /**
-   * Adds the query's next record. Returns the item that the filters or the limit now exclude, if
-   * any. That may be `item` itself.
-   */
-  add(kv: EncodedKeyValue, item: T): T | undefined {
-    if (!isWanted(kv, this.#request)) return item;
-    return this.#rank(this.#heap === undefined ? 0 : fieldOf(kv, this.#request.sortTarget), item);
+  /** How many of the records so far belong in the response. */
+  get size(): number {
+    return this.more ? this.#request.limit : this.#matching;
   }
 
-  /** Whether the create revision alone decides, as in the requests of locks and elections. */
-  get isByCreate(): boolean {
-    const { sortTarget, minModRevision, maxModRevision } = this.#request;
-    return sortTarget === SortTarget.CREATE && minModRevision === 0 && maxModRevision === 0;
+  /** Whether the caller should run `trim` before it adds the next record. */
+  get needsTrim(): boolean {
+    if (!this.more) return false;
+    if (this.heldBytes >= 2 * this.#trimmedBytes + UNTRIMMED.bytes) return true;
+    return this.#refs.length >= 2 * this.#request.limit + UNTRIMMED.records;
   }
 
-  /** Like `add`, without the record. Requires `isByCreate`. */
-  addByCreate(createRevision: number, item: T): T | undefined {
-    return isCreateWanted(createRevision, this.#request) ? this.#rank(createRevision, item) : item;
+  /** Whether `add` may read the record from the store. */
+  reads(ref: RecordRef): boolean {
+    const { sortTarget, minCreateRevision, maxCreateRevision } = this.#request;
+    if (sortTarget === SortTarget.VALUE) return true;
+    if (ref.isIndexed) return false;
+    const isByMod = sortTarget === SortTarget.KEY || sortTarget === SortTarget.MOD;
+    return !isByMod || minCreateRevision !== 0 || maxCreateRevision !== 0;
   }
 
-  #rank(field: number | Buffer, item: T): T | undefined {
+  /** Adds the query's next record, and returns the work done in the units of a WorkBudget. */
+  add(ref: RecordRef): number {
+    if (!isWanted(ref, this.#request)) return 1;
     this.#matching += 1;
-    this.more = hasMore(this.#request, this.#matching);
-    if (this.#heap === undefined) return this.more ? item : void this.#items.push(item);
-    this.#heap.push({ item, field, number: this.#matching, position: -1 });
-    return this.more ? this.#heap.pop()?.item : undefined;
+    const field = fieldOf(ref, this.#request.sortTarget);
+    if (this.#last === undefined || this.#isBefore(field, this.#last)) this.#keep(ref, field);
+    return typeof field === "number" ? 1 : unitsToRead(field);
   }
 
-  /** The kept items, last first, so that each can be popped and freed as it is used. */
-  *lastFirst(budget: WorkBudget): Sliced<T[]> {
-    if (this.#heap === undefined) return this.#items.reverse();
-    for (let last = this.#heap.pop(); last !== undefined; last = this.#heap.pop()) {
-      this.#items.push(last.item);
-      if (budget.spend(1)) yield;
+  /** Sorts the kept records, and drops those beyond the limit. */
+  *trim(budget: WorkBudget): Sliced<void> {
+    const [refs, fields] = [this.#refs, this.#fields];
+    const order = new Int32Array(refs.length);
+    for (let at = 0; at < order.length; at += 1) order[at] = at;
+    yield* mergeSort(
+      order,
+      (a, b) => this.#isBefore(fields[a] as Field, fields[b] as Field),
+      budget,
+    );
+    [this.#refs, this.#fields, this.heldBytes] = [[], [], 0];
+    for (const at of order.subarray(0, this.size)) {
+      this.#keep(refs[at] as RecordRef, fields[at] as Field);
+      if (budget.spend(1 / 16)) yield;
     }
-    return this.#items;
+    this.#trimmedBytes = this.heldBytes;
+    if (this.more) this.#last = this.#fields.at(-1);
+  }
+
+  /** The selected records, in the order of the response. */
+  *finish(budget: WorkBudget): Sliced<RecordRef[]> {
+    yield* this.trim(budget);
+    return this.#refs;
+  }
+
+  #keep(ref: RecordRef, field: Field): void {
+    this.#refs.push(ref);
+    this.#fields.push(field);
+    if (typeof field !== "number") this.heldBytes += field.length;
+  }
+
+  #isBefore(a: Field, b: Field): boolean {
+    const order = typeof a === "number" ? a - (b as number) : Buffer.compare(a, b as Buffer);
+    return order * this.#sign < 0;
   }
 }
 
-function fieldOf(kv: EncodedKeyValue, target: number): number | Buffer {
+function fieldOf(ref: RecordRef, target: number): Field {
   switch (target) {
+    case SortTarget.KEY:
+      return 0;
     case SortTarget.VERSION:
-      return keyValueVersion(kv);
+      return ref.version;
     case SortTarget.CREATE:
-      return keyValueCreateRevision(kv);
+      return ref.createRevision;
     case SortTarget.MOD:
-      return keyValueModRevision(kv);
+      return ref.modRevision;
     default:
-      return keyValueValue(kv);
+      return keyValueValue(ref.read());
   }
-}
-
-function compareFields(a: number | Buffer, b: number | Buffer): number {
-  if (typeof a === "number") return a - (b as number);
-  return Buffer.compare(a, b as Buffer);
 }

@@ -15,4 +15,5 @@ export const DEFAULT_APPLY_SETTINGS: ApplySettings = {
   sliceUnits: 1_024,
   bytesMax: RESPONSE_BYTES_MAX,
   recordsMax: Number.POSITIVE_INFINITY,
+  unmeasuredRecordsMax: 1,
 };

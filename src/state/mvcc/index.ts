@@ -3,7 +3,7 @@ export {
   checkpointName,
   checkpointNumber,
 } from "./checkpoint.ts";
-export { LoadedRecord, LostRecord, withoutValue } from "./records.ts";
+export { LostRecord, withoutValue } from "./records.ts";
 export { RECORD_SIZES_KEY } from "./record-sizes.ts";
 export { hashRows } from "./hash-rows.ts";
 export { openStore, RecordsMissing } from "./restore.ts";

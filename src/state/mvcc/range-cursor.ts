@@ -6,8 +6,8 @@ import type { KeyIndex, Visit } from "./key-index.ts";
 import { SKIPPED_KEYS_MAX } from "./limits.ts";
 import { isEmptySpan, spanOf } from "./range.ts";
 import type { RangeCounts } from "./range-counts.ts";
-import { rowKeyOf } from "./records.ts";
-import type { ByCreation, FirstCreated, RangeCursor, RangeQuery } from "./types.ts";
+import { LocatedRecord, type RecordSource, sourceOf } from "./records.ts";
+import type { RangeCursor, RangeQuery } from "./types.ts";
 
 const PREFETCHED_RECORDS = 512;
 
@@ -17,9 +17,6 @@ interface CursorHost {
   readonly index: KeyIndex;
   readonly compaction: Compaction;
   yieldToLoop(): Promise<void>;
-  firstCreated(query: RangeQuery, order: ByCreation): FirstCreated | undefined;
-  record(query: RangeQuery, slot: number, isBorrowed?: boolean): EncodedKeyValue;
-  recordBytes(query: RangeQuery, slot: number): number;
 }
 
 /** The part of a range that has not been read yet. */
@@ -37,6 +34,7 @@ export class StoreCursor implements RangeCursor {
   readonly revision: number;
   readonly #host: CursorHost;
   readonly #query: RangeQuery;
+  readonly #source: RecordSource;
   #position: Position;
   #mark: Position;
   #count: number | undefined;
@@ -46,6 +44,7 @@ export class StoreCursor implements RangeCursor {
   constructor(host: CursorHost, query: RangeQuery, revision: number) {
     this.#host = host;
     this.#query = query;
+    this.#source = sourceOf(host, query);
     this.revision = revision;
     const { key, rangeEnd, countOnly, limit } = query;
     const span = spanOf(key, rangeEnd);
@@ -57,15 +56,6 @@ export class StoreCursor implements RangeCursor {
     };
     this.#mark = this.#position;
     host.compaction.readers.add(this);
-  }
-
-  narrowToFirstCreated(order: ByCreation): FirstCreated | undefined {
-    const first = this.#host.firstCreated({ ...this.#query, revision: this.revision }, order);
-    if (first === undefined) return undefined;
-    const lo = first.key ?? "";
-    this.#position = { lo, hi: `${lo}\0`, remaining: first.key === undefined ? 0 : 1 };
-    this.#prefetched = 0;
-    return first;
   }
 
   mark(): void {
@@ -83,7 +73,7 @@ export class StoreCursor implements RangeCursor {
 
   prepare(): Wait {
     if (this.#isCompacted) return undefined;
-    const { backend, counts, index } = this.#host;
+    const { backend, counts } = this.#host;
     if (this.#count === undefined) {
       const span = spanOf(this.#query.key, this.#query.rangeEnd);
       const isCounted = !span.isPoint && !isEmptySpan(span);
@@ -97,8 +87,8 @@ export class StoreCursor implements RangeCursor {
     const max = Math.min(PREFETCHED_RECORDS, this.#position.remaining);
     const keys: Buffer[] = [];
     this.#visitBatch((slot) => {
-      const isInIndex = this.#query.keysOnly && index.isNewest(slot);
-      if (!isInIndex) keys.push(rowKeyOf(index.main, index.sub));
+      const key = new LocatedRecord(this.#source, slot).rowKey();
+      if (key !== undefined) keys.push(key);
       this.#prefetched += 1;
       return this.#prefetched < max;
     });
@@ -123,7 +113,7 @@ export class StoreCursor implements RangeCursor {
     const kvs: EncodedKeyValue[] = [];
     let bytes = 0;
     this.#walk(maxRecords, (slot) => {
-      const record = this.#host.record(this.#query, slot);
+      const record = new LocatedRecord(this.#source, slot).read();
       kvs.push(record);
       bytes += record.length;
       return bytes < maxBytes;
@@ -135,7 +125,7 @@ export class StoreCursor implements RangeCursor {
     if (this.#isCompacted) return "compacted";
     const end = writer.length + maxBytes;
     return this.#walk(maxRecords, (slot) => {
-      encodePair(writer, this.#host.record(this.#query, slot, true));
+      encodePair(writer, new LocatedRecord(this.#source, slot).read(true));
       return writer.length < end;
     });
   }
@@ -145,7 +135,7 @@ export class StoreCursor implements RangeCursor {
     const sizes: number[] = [];
     let bytes = 0;
     this.#walk(maxRecords, (slot) => {
-      const size = this.#host.recordBytes(this.#query, slot);
+      const size = new LocatedRecord(this.#source, slot).sizeBytes();
       sizes.push(size);
       bytes += size;
       return bytes < maxBytes;

@@ -1,10 +1,19 @@
 /** Reads and builds the records of table `key`. */
 import type { Backend } from "#backend";
 import type { Key } from "#base";
-import { decodeKeyValue, type EncodedKeyValue, keyValueKey, marshalKeyValue } from "#wire";
+import {
+  borrowKeyValue,
+  decodeKeyValue,
+  type EncodedKeyValue,
+  keyValueCreateRevision,
+  keyValueKey,
+  keyValueVersion,
+  marshalKeyValue,
+  sizeKeyOnlyPair,
+} from "#wire";
 import type { KeyIndex } from "./key-index.ts";
 import { isTombstoneKey, revisionKey } from "./revision.ts";
-import type { Change, RecordRef } from "./types.ts";
+import type { Change, RangeQuery, RecordRef } from "./types.ts";
 
 const EMPTY = Buffer.alloc(0);
 
@@ -48,107 +57,84 @@ export function rowKeyOf(main: number, sub: number): Buffer {
   return Buffer.from(revisionKey(main, sub, false));
 }
 
-/**
- * A reference to a record in the store. It holds only the key and revision, and reads the record on
- * demand.
- */
-export class StoredRecord implements RecordRef {
-  readonly key: Key;
-  readonly createRevision: number | undefined;
-  readonly #backend: Backend;
-  readonly #main: number;
+/** A reference to the record that the index has just located. It reads the record on demand. */
+export class LocatedRecord implements RecordRef {
+  readonly modRevision: number;
+  readonly #source: RecordSource;
+  readonly #slot: number;
   readonly #sub: number;
+  /** These three are 0 unless the record was its key's newest. */
+  readonly #create: number;
+  readonly #version: number;
+  readonly #lease: bigint;
 
-  constructor(backend: Backend, key: Key, main: number, sub: number, createRevision?: number) {
-    this.key = key;
-    this.createRevision = createRevision;
-    this.#backend = backend;
-    this.#main = main;
-    this.#sub = sub;
+  constructor(source: RecordSource, slot: number) {
+    const { index } = source;
+    const isNewest = index.isNewest(slot);
+    this.#source = source;
+    this.#slot = slot;
+    this.modRevision = index.main;
+    this.#sub = index.sub;
+    this.#create = isNewest ? index.create : 0;
+    this.#version = isNewest ? index.version : 0;
+    this.#lease = isNewest && source.keysOnly ? index.lease(slot) : 0n;
   }
 
-  rowKey(): Buffer {
-    return rowKeyOf(this.#main, this.#sub);
+  get key(): Key {
+    return this.#source.key ?? this.#source.index.slots.key(this.#slot);
+  }
+
+  get isIndexed(): boolean {
+    return this.#version !== 0;
+  }
+
+  get createRevision(): number {
+    return this.isIndexed ? this.#create : keyValueCreateRevision(this.#stored(true));
+  }
+
+  get version(): number {
+    return this.isIndexed ? this.#version : keyValueVersion(this.#stored(true));
+  }
+
+  rowKey(): Buffer | undefined {
+    if (this.#source.keysOnly && this.isIndexed) return undefined;
+    return rowKeyOf(this.modRevision, this.#sub);
   }
 
   sizeBytes(): number {
-    return recordSize(this.#backend, this.#main, this.#sub);
+    const { backend, index, keysOnly } = this.#source;
+    if (!keysOnly) return recordSize(backend, this.modRevision, this.#sub);
+    if (!this.isIndexed) return this.read().length;
+    return sizeKeyOnlyPair(index.slots.keyBytes(this.#slot), this, this.#lease);
   }
 
-  read(): EncodedKeyValue {
-    return readRecord(this.#backend, this.#main, this.#sub);
-  }
-}
-
-/**
- * A superseded record without its value. It is read from the store, because the index holds the
- * version, create revision and lease only for a key's newest revision.
- */
-export class OldKeyOnlyRecord implements RecordRef {
-  readonly key: Key;
-  readonly #stored: StoredRecord;
-  #record: EncodedKeyValue | undefined;
-
-  constructor(stored: StoredRecord) {
-    this.key = stored.key;
-    this.#stored = stored;
+  read(isBorrowed = false): EncodedKeyValue {
+    if (!this.#source.keysOnly) return this.#stored(isBorrowed);
+    if (!this.isIndexed) return withoutValue(this.#stored(true));
+    const { key, createRevision, modRevision, version } = this;
+    const pair = { key, createRevision, modRevision, version, value: EMPTY, lease: this.#lease };
+    return isBorrowed ? borrowKeyValue(pair) : marshalKeyValue(pair);
   }
 
-  rowKey(): Buffer {
-    return this.#stored.rowKey();
-  }
-
-  sizeBytes(): number {
-    return this.read().length;
-  }
-
-  read(): EncodedKeyValue {
-    return (this.#record ??= withoutValue(this.#stored.read()));
+  #stored(isBorrowed: boolean): EncodedKeyValue {
+    return readRecord(this.#source.backend, this.modRevision, this.#sub, isBorrowed);
   }
 }
 
-/** A record that is in memory already. */
-export class LoadedRecord implements RecordRef {
-  readonly key: Key;
-  readonly #record: EncodedKeyValue;
-
-  constructor(key: Key, record: EncodedKeyValue) {
-    this.key = key;
-    this.#record = record;
-  }
-
-  rowKey(): undefined {}
-
-  sizeBytes(): number {
-    return this.#record.length;
-  }
-
-  read(): EncodedKeyValue {
-    return this.#record;
-  }
+/** What the records of one query share. */
+export interface RecordSource {
+  readonly backend: Backend;
+  readonly index: KeyIndex;
+  readonly keysOnly: boolean;
+  /** Set if the query is for one key. */
+  readonly key: Key | undefined;
 }
 
-/**
- * Returns the record that the index has just located, without its value. If that is the key's
- * newest revision, it is built from the index without reading the store (KV-06).
- */
-export function keyOnlyRecord(
-  backend: Backend,
-  index: KeyIndex,
-  key: Key,
-  slot: number,
-): EncodedKeyValue {
-  if (index.isNewest(slot)) {
-    return marshalKeyValue({
-      key,
-      createRevision: index.create,
-      modRevision: index.main,
-      version: index.version,
-      value: EMPTY,
-      lease: index.lease(slot),
-    });
-  }
-  return withoutValue(readRecord(backend, index.main, index.sub));
+export function sourceOf(
+  { backend, index }: Pick<RecordSource, "backend" | "index">,
+  { key, rangeEnd, keysOnly }: RangeQuery,
+): RecordSource {
+  return { backend, index, keysOnly, key: rangeEnd === "" ? key : undefined };
 }
 
 export function withoutValue(stored: EncodedKeyValue): EncodedKeyValue {

@@ -22,15 +22,7 @@ import {
   SKIPPED_KEYS_MAX,
 } from "./limits.ts";
 import { isEmptySpan, refusalOf, spanOf } from "./range.ts";
-import {
-  keyOnlyRecord,
-  LoadedRecord,
-  OldKeyOnlyRecord,
-  readRecord,
-  recordSize,
-  rowKeyOf,
-  StoredRecord,
-} from "./records.ts";
+import { LocatedRecord, readRecord, recordSize, rowKeyOf, sourceOf } from "./records.ts";
 import type { RecordSizes } from "./record-sizes.ts";
 import { RangeCounts } from "./range-counts.ts";
 import { StoreCursor } from "./range-cursor.ts";
@@ -161,15 +153,16 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     const { index } = this;
     const revision = query.revision <= 0 ? currentRevision : query.revision;
     const span = spanOf(query.key, query.rangeEnd);
+    const source = sourceOf(this, query);
     if (span.isPoint) {
       const slot = index.slotOf(query.key);
       if (slot === -1 || !index.locateSlot(slot, revision)) return [];
-      return [this.#ref(query, query.key, slot)];
+      return [new LocatedRecord(source, slot)];
     }
     const refs: RecordRef[] = [];
     if (isEmptySpan(span)) return refs;
     const visit = (slot: number): boolean =>
-      refs.push(this.#ref(query, index.slots.key(slot), slot)) !== query.limit;
+      refs.push(new LocatedRecord(source, slot)) !== query.limit;
     let skipped = 0;
     const skip = (slot: number): boolean => {
       if (onCut === undefined || ++skipped < SKIPPED_KEYS_MAX) return true;
@@ -179,16 +172,6 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     if (query.isDescending === true) index.walkBack(span.lo, span.hi, revision, visit, skip);
     else index.walk(span.lo, span.hi, revision, visit, skip);
     return refs;
-  }
-
-  /** A reference to the record that the index has just located. */
-  #ref(query: RangeQuery, key: Key, slot: number): RecordRef {
-    const { index, backend } = this;
-    const isNewest = index.isNewest(slot);
-    if (query.keysOnly && isNewest) return new LoadedRecord(key, this.record(query, slot));
-    const create = isNewest ? index.create : undefined;
-    const stored = new StoredRecord(backend, key, index.main, index.sub, create);
-    return query.keysOnly ? new OldKeyOnlyRecord(stored) : stored;
   }
 
   get isCold(): boolean {
@@ -409,21 +392,6 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     const slot = index.slotOf(query.key);
     if (slot === -1 || !index.locateSlot(slot, revision)) return { kind: "ok", kvs: [], count: 0 };
     if (query.countOnly) return { kind: "ok", kvs: [], count: 1 };
-    return { kind: "ok", kvs: [this.record(query, slot)], count: 1 };
-  }
-
-  /** Bytes of the record that the index has just located. */
-  recordBytes(query: RangeQuery, slot: number): number {
-    const { index, backend } = this;
-    if (query.keysOnly) return this.record(query, slot).length;
-    return recordSize(backend, index.main, index.sub);
-  }
-
-  /** The record that the index has just located. */
-  record(query: RangeQuery, slot: number, isBorrowed = false): EncodedKeyValue {
-    const { index, backend } = this;
-    if (!query.keysOnly) return readRecord(backend, index.main, index.sub, isBorrowed);
-    const key = query.rangeEnd === "" ? query.key : index.slots.key(slot);
-    return keyOnlyRecord(backend, index, key, slot);
+    return { kind: "ok", kvs: [new LocatedRecord(sourceOf(this, query), slot).read()], count: 1 };
   }
 }

@@ -58,8 +58,11 @@ export type RangeOutcome =
 /** A record that was found in the index and is not read yet. Valid until it is compacted. */
 export interface RecordRef {
   readonly key: Key;
-  /** The record's create revision, if the index has it. */
-  readonly createRevision?: number | undefined;
+  readonly modRevision: number;
+  /** Whether the index has the next two fields. Otherwise each use of them reads the record. */
+  readonly isIndexed: boolean;
+  readonly createRevision: number;
+  readonly version: number;
   /** The key of the row that `read` needs, if any, as a new buffer. */
   rowKey(): Buffer | undefined;
   /** Size of what `read` returns. */
@@ -189,8 +192,6 @@ export interface RangeCursor {
   sizes(maxRecords: number, maxBytes?: number): number[] | "compacted";
   /** Keys in the whole range at the pinned revision, whatever the limit. */
   count(): number | "compacted";
-  /** Like `Store.firstCreated`. If there is a result, the cursor then reads only that key. */
-  narrowToFirstCreated(order: ByCreation): FirstCreated | undefined;
   /** Remembers the position for `restart`. */
   mark(): void;
   /** Moves back to the position saved by `mark`, or to the first record if none was saved. */

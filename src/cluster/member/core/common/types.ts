@@ -62,6 +62,8 @@ export interface MemberKv {
    * caller must finish or cancel.
    */
   readTxn(request: TxnRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome>;
+  /** Reads a sorted or filtered range, as a transaction of that one operation. */
+  select(request: RangeRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome>;
   openWatchStream(sink: WatchSink): WatchStream;
 }
 

@@ -11,7 +11,7 @@ import type { CurrentState } from "../store/state-ref.ts";
 import type { WatchPump } from "./watch-pump.ts";
 
 export interface LocalReadsOptions {
-  readonly state: CurrentState<"openRange" | "prepareRange" | "range" | "readTxn">;
+  readonly state: CurrentState<"openRange" | "prepareRange" | "range" | "readTxn" | "select">;
   readonly repair: { readonly isQuarantined: boolean };
   readonly stateRepair: { report(error: Error): void };
   readonly watch: Pick<WatchPump, "openStream">;
@@ -45,6 +45,16 @@ export class LocalReads implements MemberKv {
     this.ranges += 1;
     try {
       return this.#options.state.current.openRange(query);
+    } catch (error) {
+      return this.#failed(error);
+    }
+  }
+
+  select(request: RangeRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
+    if (this.#options.repair.isQuarantined) return errors.Corrupt;
+    this.ranges += 1;
+    try {
+      return this.#options.state.current.select(request);
     } catch (error) {
       return this.#failed(error);
     }

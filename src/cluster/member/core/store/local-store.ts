@@ -12,6 +12,7 @@ import {
   type ReadTxnOutcome,
   readShortRange,
   startReadTxn,
+  startSelection,
 } from "#apply";
 import type { AppliedPoint, Backend, CommitInterval } from "#backend";
 import {
@@ -333,6 +334,10 @@ export class LocalStore {
     if (cursor === "compacted") return errors.Compacted;
     if (cursor === "future") return errors.FutureRev;
     return cursor;
+  }
+
+  select(request: RangeRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
+    return startSelection(this.store, request, this.#applySettings);
   }
 
   readTxn(request: TxnRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {

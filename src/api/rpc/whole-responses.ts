@@ -1,0 +1,77 @@
+/**
+ * Responses whose records are all in memory before the first is sent: those of transactions, of
+ * deletes with prev_kv, and of sorted or filtered ranges. A large one is encoded in slices, as fast
+ * as the client reads.
+ */
+import { type ReadTxnOutcome, TXN_SLICE_BYTES } from "#apply";
+import { type ByteWriter, SlicedTask } from "#base";
+import type { ServerStream } from "#grpc";
+import { encodePair, type PairList, sizeFramedPairs } from "#wire";
+import { attempt, type RpcContext } from "./context.ts";
+import { RANGE_BUFFER_BYTES } from "./range-buffers.ts";
+import { drive, type Read } from "./turns.ts";
+
+const SENT = Buffer.alloc(0);
+
+/** Encodes a message. With `later`, it leaves out the lists of key-values and adds them there. */
+type Encode = (writer: ByteWriter, later?: PairList[]) => void;
+
+/** Runs the rest of a read-only transaction. */
+export function* finished(
+  started: ReadTxnOutcome | SlicedTask<ReadTxnOutcome>,
+): Read<ReadTxnOutcome> {
+  if (!(started instanceof SlicedTask)) return started;
+  try {
+    for (;;) {
+      // Unless it waits for the disk, it has read a full slice, so report how its result has grown.
+      yield started.wait ?? { growthBytes: TXN_SLICE_BYTES };
+      const outcome = started.step();
+      if (outcome !== undefined) return outcome;
+    }
+  } finally {
+    started.cancel();
+  }
+}
+
+/** Sends the only message of a call, which has about `bytes` bytes, and ends the call. */
+export function respondWhole(
+  context: RpcContext,
+  call: ServerStream,
+  bytes: number,
+  encode: Encode,
+): void {
+  if (!call.canSend(bytes)) return;
+  if (bytes > RANGE_BUFFER_BYTES) return drive(context, call, sendInSlices(context, call, encode));
+  if (!call.hasCapacity()) {
+    call.onDrain = () => attempt(context, call, () => respondWhole(context, call, bytes, encode));
+    return;
+  }
+  const { writer } = context;
+  writer.reset();
+  encode(writer);
+  call.respond(writer.view());
+}
+
+function* sendInSlices({ writer }: RpcContext, call: ServerStream, encode: Encode): Read {
+  const lists: PairList[] = [];
+  writer.reset();
+  encode(writer, lists);
+  const outline = writer.take();
+  call.beginMessage(lists.reduce((sum, { kvs }) => sum + sizeFramedPairs(kvs), outline.length));
+  let from = 0;
+  for (const { at, tag, kvs } of lists) {
+    writer.raw(outline.subarray(from, at));
+    from = at;
+    for (let position = 0; position < kvs.length; position += 1) {
+      if (writer.length >= RANGE_BUFFER_BYTES) {
+        yield call.sendChunk(writer.view()) ? undefined : "drain";
+        writer.reset();
+      }
+      encodePair(writer, kvs[position] as Buffer, tag);
+      kvs[position] = SENT;
+    }
+  }
+  writer.raw(outline.subarray(from));
+  call.sendChunk(writer.view());
+  call.end();
+}
