@@ -6,13 +6,28 @@ import { ByteReader, ByteWriter } from "#base";
 import { EMPTY } from "./fields.ts";
 import type { Field, Fields, MessageInit, MessageShape, Scalar, Schema } from "./schema.ts";
 
-const BYTES_TYPICAL = 256;
+const shared = new ByteWriter();
+
+/** A schema's fields in the forms that the codec looks them up by. */
+interface Layout {
+  readonly fields: readonly (readonly [name: string, field: Field])[];
+  readonly byNumber: ReadonlyMap<number, Layout["fields"][number]>;
+}
+
+const layouts = new WeakMap<Schema, Layout>();
+
+function layoutOf(schema: Schema): Layout {
+  return layouts.getOrInsertComputed(schema, () => {
+    const fields = Object.entries(schema.fields);
+    return { fields, byNumber: new Map(fields.map((entry) => [entry[1][0], entry])) };
+  });
+}
 
 /** Encodes a message into a new buffer, which the caller owns. */
 export function encodeMessage<F extends Fields>(schema: Schema<F>, init: MessageInit<F>): Buffer {
-  const writer = new ByteWriter(BYTES_TYPICAL);
-  writeFields(writer, schema, init as Values);
-  return writer.take();
+  shared.reset();
+  writeFields(shared, schema, init as Values);
+  return shared.take();
 }
 
 /** As `encodeMessage`, into a writer that the caller reuses. */
@@ -49,7 +64,7 @@ function isZero(value: unknown): boolean {
 }
 
 function writeFields(writer: ByteWriter, schema: Schema, values: Values): void {
-  for (const [name, [number, kind, many]] of Object.entries(schema.fields)) {
+  for (const [name, [number, kind, many]] of layoutOf(schema).fields) {
     const value = values[name];
     if (isZero(value)) continue;
     const tag = (number << 3) | wireTypeOf(kind);
@@ -106,7 +121,7 @@ const ZEROS: Readonly<Record<Scalar, unknown>> = {
 
 function zeroOf(schema: Schema): Values {
   const values: Values = {};
-  for (const [name, [, kind, many]] of Object.entries(schema.fields)) {
+  for (const [name, [, kind, many]] of layoutOf(schema).fields) {
     if (many === "list") values[name] = [];
     // No prototype: keys are untrusted, and "__proto__" must be an ordinary key.
     else if (many === "map") values[name] = Object.create(null);
@@ -116,10 +131,10 @@ function zeroOf(schema: Schema): Values {
 }
 
 function readFields(reader: ByteReader, schema: Schema, values: Values): void {
-  const fields = Object.entries(schema.fields);
+  const { byNumber } = layoutOf(schema);
   while (reader.pos < reader.end) {
     const tag = reader.tag();
-    const found = fields.find(([, field]) => field[0] === tag >>> 3);
+    const found = byNumber.get(tag >>> 3);
     if (found === undefined || (tag & 7) !== wireTypeOf(found[1][1])) reader.skip(tag);
     else readField(reader, found[0], found[1], values);
   }
