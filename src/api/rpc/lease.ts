@@ -1,6 +1,6 @@
 /** The etcdserverpb.Lease service, which grants, renews, inspects and revokes leases. */
 import { denials, idText } from "#audit/call-fields";
-import { bytesFromLatin1, LEASE_TTL_SECONDS_MAX } from "#base";
+import { LEASE_TTL_SECONDS_MAX } from "#base";
 import { errors } from "#errors";
 import type { ServerStream } from "#grpc";
 import { promised } from "#member";
@@ -15,6 +15,7 @@ import {
   LeaseLeasesResponseSchema,
   LeaseTimeToLiveRequestSchema,
   LeaseTimeToLiveResponseSchema,
+  writeMessage,
 } from "#wire";
 import { tokenOf } from "./access.ts";
 import {
@@ -32,6 +33,8 @@ import { ENDLESS_STREAM, ROOT_ONLY } from "./policy.ts";
 import type { Service } from "./service.ts";
 
 const NO_LEASE: LeaseAnswer = { ttlSeconds: -1, grantedTtlSeconds: 0, keys: [] };
+/** The tag of `keys` (field 5) in a LeaseTimeToLiveResponse. */
+const KEYS_TAG = 42;
 
 const POLICY = {
   ...ROOT_ONLY,
@@ -125,23 +128,24 @@ function proposeRevoke(context: RpcContext, call: ServerStream, bytes: Buffer): 
 }
 
 function timeToLive(context: RpcContext, call: ServerStream, bytes: Buffer): void {
-  const { member } = context;
+  const { member, writer } = context;
   const request = decodeMessage(LeaseTimeToLiveRequestSchema, bytes);
   const respond = (times: LeaseAnswer): void => {
     context.access.requireKeys(call, times.keys);
     const seen = context.failover.forwarder.seen.ofHost(call);
-    call.respond(
-      encodeMessage(LeaseTimeToLiveResponseSchema, {
-        header: {
-          ...coldHeader(context),
-          revision: BigInt(Math.max(member.currentRevision, seen)),
-        },
-        ID: request.ID,
-        TTL: BigInt(times.ttlSeconds),
-        grantedTTL: BigInt(times.grantedTtlSeconds),
-        keys: times.keys.map(bytesFromLatin1),
-      }),
-    );
+    writer.reset();
+    writeMessage(writer, LeaseTimeToLiveResponseSchema, {
+      header: { ...coldHeader(context), revision: BigInt(Math.max(member.currentRevision, seen)) },
+      ID: request.ID,
+      TTL: BigInt(times.ttlSeconds),
+      grantedTTL: BigInt(times.grantedTtlSeconds),
+    });
+    // The keys are the last field. Writing them here saves a buffer for each.
+    for (const key of times.keys) {
+      writer.byte(KEYS_TAG);
+      writer.latin1(key);
+    }
+    call.respond(writer.view());
   };
   const times = promised<LeaseAnswer>((asked) =>
     member.leases.times(request.ID, request.keys, asked, call),
