@@ -6,7 +6,6 @@
  * a thousand clients that reconnect after an outage cost one pass over the history, and none waits
  * for another that is further behind.
  */
-import type { Key } from "#base";
 import type { RevisionChanges } from "#mvcc";
 import { FairQueue, internalRequester, Lane } from "#scheduler";
 import type { Delivery } from "./delivery.ts";
@@ -16,8 +15,9 @@ import { FRAGMENT_SLICE_CHANGES, type Fragments } from "./fragments.ts";
 import type { GroupIndex } from "./group-index.ts";
 import type { History } from "./history.ts";
 import { LargeRevision } from "./large-revision.ts";
+import { MatchingChanges } from "./matching-changes.ts";
 import type { HubStream } from "./stream.ts";
-import type { Watch, WatchGroup } from "./watch.ts";
+import type { Watch } from "./watch.ts";
 
 /**
  * Bounds and initial value for the number of changes read per catch-up round. The number is
@@ -31,21 +31,18 @@ const SLICE_BYTES_LOW = 512 * 1024;
 
 const UNKNOWN_CLIENT = internalRequester("watcher");
 
-/**
- * One catch-up round. Holds the changes of revisions `lo` to `hi`, and the subset that matches each
- * watch group.
- */
+/** One catch-up round, with the changes of revisions `lo` to `hi`. */
 interface Round {
   readonly lo: number;
   readonly hi: number;
-  readonly refs: readonly ChangeRef[];
-  readonly refsByKey: Map<Key, ChangeRef[]>;
-  readonly refsByGroup: Map<WatchGroup, readonly ChangeRef[]>;
+  readonly changes: MatchingChanges;
   readonly shared: EventLists;
-  /** Set instead of `refs` when revision `hi` is too large to read at once. */
+  /** Set instead of `changes` when revision `hi` is too large to read at once. */
   readonly large: LargeRevision | undefined;
   /** The streams still to be served in this round. They are taken from the end of the array. */
   readonly streams: HubStream[];
+  /** The watches of the last stream that lie before this position are still to be served. */
+  watchesLeft: number;
 }
 
 export interface LaggardsOptions {
@@ -195,11 +192,10 @@ export class Laggards {
   }
 
   #newRound(lo: number, hi: number, refs: ChangeRef[], large: LargeRevision | undefined): Round {
-    const refsByKey = new Map<Key, ChangeRef[]>();
-    for (const ref of refs) addTo(refsByKey, ref);
+    const changes = new MatchingChanges(refs);
     const shared = new EventLists(this.#history);
     const streams = [...this.#queue];
-    return { lo, hi, refs, refsByKey, refsByGroup: new Map(), shared, large, streams };
+    return { lo, hi, changes, shared, large, streams, watchesLeft: Infinity };
   }
 
   /** Starts a catch-up round for the first revision >= `lo`, which is too large to read at once. */
@@ -251,17 +247,18 @@ export class Laggards {
   #serve(stream: HubStream, round: Round, workMax: number): number {
     let work = 1;
     const { behind } = stream;
-    for (let at = behind.length - 1; at >= 0; at -= 1) {
-      if (stream.isClosed || stream.isBlocked) break;
+    // Removing a watch moves the last one into its place, so none that is left moves past `at`.
+    for (let at = Math.min(round.watchesLeft, behind.length) - 1; at >= 0; at -= 1) {
       const watch = behind[at];
       if (watch === undefined) continue;
       if (watch.nextRevision < round.lo || watch.nextRevision > round.hi) continue;
+      if (stream.isClosed || stream.isBlocked) break;
       if (round.large?.covers(watch) === false) continue;
-      // Stop when the work budget is spent. The next call skips the watches that were already
-      // served, because their cursors have moved past this round's revisions.
+      round.watchesLeft = at + 1;
       if (work > 1 && work >= workMax) return work;
       work += this.#serveWatch(watch, round);
     }
+    round.watchesLeft = Infinity;
     // The stream stays queued until its next turn finds nothing left to do.
     round.streams.pop();
     return work;
@@ -269,7 +266,7 @@ export class Laggards {
 
   #serveWatch(watch: Watch, round: Round): number {
     const { group } = watch;
-    const refs = this.#refsFor(group, round);
+    const refs = round.changes.of(group);
     const collected = round.large?.eventsOf(watch);
     let isDone = true;
     if (collected !== undefined) this.#delivery.sendCollected(watch, collected);
@@ -284,16 +281,6 @@ export class Laggards {
       this.#settleWatch(watch);
     }
     return 1 + (collected?.count ?? refs.length) / 16;
-  }
-
-  #refsFor(group: WatchGroup, round: Round): readonly ChangeRef[] {
-    const known = round.refsByGroup.get(group);
-    if (known !== undefined) return known;
-    const { key, end } = group.shape;
-    const candidates = end === "" ? (round.refsByKey.get(key) ?? []) : round.refs;
-    const refs = candidates.filter((ref) => group.holds(ref.change.key) && group.sees(ref));
-    round.refsByGroup.set(group, refs);
-    return refs;
   }
 
   #settle(stream: HubStream): void {
@@ -336,10 +323,4 @@ function lowestCursor(stream: HubStream): number | undefined {
     if (lowest === undefined || watch.nextRevision < lowest) lowest = watch.nextRevision;
   }
   return lowest;
-}
-
-function addTo(refsByKey: Map<Key, ChangeRef[]>, ref: ChangeRef): void {
-  const refs = refsByKey.get(ref.change.key);
-  if (refs === undefined) refsByKey.set(ref.change.key, [ref]);
-  else refs.push(ref);
 }
