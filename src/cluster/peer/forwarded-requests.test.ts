@@ -11,6 +11,7 @@ import {
   startTestMember,
   type TestMember,
 } from "../../../test/support/fixtures/peer.ts";
+import { LEASE_TIMES_TARGET } from "./forwarded-requests.ts";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions } from "./index.ts";
 import { ANSWER_BYTES_MAX, FORWARDED_CONCURRENCY, FORWARDED_CONCURRENCY_MAX } from "./limits.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";
@@ -155,6 +156,43 @@ test("ForwardedRequests: an empty response with status 200 → an error, not an 
   b.route = (_request, response) => response.send(200, {}, "");
   await assert.rejects(a.peers.network.keepAlive(b.id, 7n), /not about this lease/);
   await assert.rejects(a.peers.network.leaseTimes(b.id, 7n, true), /not about this lease/);
+});
+
+test("ForwardedRequests: many simultaneous TTL queries share requests, and each gets its own answer", async (t) => {
+  const [a, b] = await startPair(t);
+  b.handler.leaseTimesForPeer = async (id) => ({
+    ttlSeconds: id % 3n === 0n ? -1 : Math.abs(Number(id)),
+    grantedTtlSeconds: 900,
+    keys: [],
+  });
+  const ids = Array.from({ length: 300 }, (_, at) => BigInt(at - 100));
+  const askAll = () =>
+    Promise.all(
+      ids.map((id) =>
+        a.peers.network.leaseTimes(b.id, id, false).then(
+          ({ ttlSeconds, grantedTtlSeconds }) => [ttlSeconds, grantedTtlSeconds],
+          (error) => error,
+        ),
+      ),
+    );
+  const wanted = ids.map((id) => (id % 3n ? [Math.abs(Number(id)), 900] : errors.LeaseNotFound));
+  const { handle } = b.peers;
+  let requests = 0;
+  let hasRoute = true;
+  b.route = (request, response) => {
+    if (request.path.includes("lease")) requests += 1;
+    if (hasRoute || request.path !== LEASE_TIMES_TARGET) return handle(request, response);
+    return response.send(404, {}, "404 page not found\n");
+  };
+  assert.deepEqual(await askAll(), wanted);
+  assert.ok(requests < 10, `${requests} requests`);
+
+  // etcd has only the route for one lease.
+  hasRoute = false;
+  assert.deepEqual(await askAll(), wanted);
+  hasRoute = true;
+  b.handler.leaseTimesForPeer = () => Promise.reject(errors.NotPrimaryLessor);
+  assert.ok((await askAll()).every((outcome) => outcome === errors.NotPrimaryLessor));
 });
 
 test("Router: a time-to-live request without a lease → not found (PE-10)", async (t) => {

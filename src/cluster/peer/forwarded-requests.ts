@@ -22,6 +22,7 @@ import {
 } from "#wire";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import { decodeVersions } from "./fetch.ts";
+import { LeaseTimeBatches } from "./lease-time-batches.ts";
 import {
   ANSWER_BYTES_MAX,
   FORWARDED_CONCURRENCY,
@@ -61,6 +62,7 @@ const NOT_THE_LEASE = "the response is not about this lease; check the leader's 
 const PROTOBUF = "application/protobuf";
 /** Routes that only Holdfast has. */
 export const CALLS_TARGET = "/holdfast/calls";
+export const LEASE_TIMES_TARGET = "/holdfast/lease-times";
 export const TIMELINE_TARGET = "/holdfast/history";
 export const REPLACE_TARGET = "/holdfast/members/replace";
 export const PREPARE_REMOVAL_TARGET = "/holdfast/members/prepare-removal";
@@ -74,6 +76,13 @@ export class ForwardedRequests {
   /** How many responses the peer has sent. A response is counted as soon as it begins to arrive. */
   #responses = 0;
   readonly #waiting = new Deque<Waiter>();
+  readonly #leaseTimeBatches = new LeaseTimeBatches({
+    one: (leaseId) => this.#timesOfOne(leaseId, false),
+    many: async (body) => {
+      const answer = await this.#request({ method: "POST", target: LEASE_TIMES_TARGET, body });
+      return answer.status === 404 ? undefined : expectedOfLease(answer);
+    },
+  });
 
   constructor(context: Context, picker: UrlPicker, metrics: TransportMetrics) {
     this.#context = context;
@@ -96,7 +105,11 @@ export class ForwardedRequests {
     return ttlSeconds;
   }
 
-  async leaseTimes(leaseId: bigint, withKeys: boolean): Promise<LeaseAnswer> {
+  leaseTimes(leaseId: bigint, withKeys: boolean): Promise<LeaseAnswer> {
+    return withKeys ? this.#timesOfOne(leaseId, true) : this.#leaseTimeBatches.ask(leaseId);
+  }
+
+  async #timesOfOne(leaseId: bigint, withKeys: boolean): Promise<LeaseAnswer> {
     const body = encodeMessage(LeaseInternalRequestSchema, {
       LeaseTimeToLiveRequest: { ID: leaseId, keys: withKeys },
     });

@@ -21,11 +21,13 @@ import {
 import { answerHeaders, type Context, reasonOf } from "./context.ts";
 import {
   CALLS_TARGET,
+  LEASE_TIMES_TARGET,
   TIMELINE_TARGET,
   PREPARE_REMOVAL_TARGET,
   REMOVAL_BLOCKERS_TARGET,
   REPLACE_TARGET,
 } from "./forwarded-requests.ts";
+import { answerLeaseTimes } from "./lease-time-batches.ts";
 import type { StreamKind } from "./frame-encoder.ts";
 import { FORWARDED_BYTES_MAX, FRAME_BYTES_MAX } from "./limits.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";
@@ -88,6 +90,7 @@ export class Router {
       ["/members/hashkv", (request, response) => this.#hashKv(request, response)],
       ["/leases", (request, response) => this.#keepAlive(request, response)],
       ["/leases/internal", (request, response) => this.#leaseTimes(request, response)],
+      [LEASE_TIMES_TARGET, (request, response) => this.#timesOfLeases(request, response)],
       ["/downgrade/enabled", (request, response) => this.#downgrade(request, response)],
       ["/version", (request, response) => this.#version(request, response)],
     ]);
@@ -350,6 +353,13 @@ export class Router {
       },
     });
     response.send(200, this.#headers(PROTOBUF), answer);
+  }
+
+  async #timesOfLeases(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
+    const { handler } = this.#context;
+    const body = await this.#readPostBody(request);
+    const answer = await answerLeaseTimes(body, (id) => handler.leaseTimesForPeer(id, false));
+    response.send(200, this.#headers({}), answer);
   }
 
   async #readPostBody(request: HttpStreamRequest): Promise<Buffer> {
