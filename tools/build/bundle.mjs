@@ -83,6 +83,12 @@ const ordinaryProperties = {
       : null,
 };
 
+/** The global `Buffer` is a getter, which V8 calls at each use, even in optimized code. */
+const importedBuffer = {
+  name: "imported-buffer",
+  transform: (code) => ({ code: `${code}\nimport { Buffer } from "node:buffer";`, map: null }),
+};
+
 let entriesBegun = 0;
 
 async function bundleEntry(entry, name) {
@@ -101,7 +107,7 @@ async function bundleEntry(entry, name) {
     makeAbsoluteExternalsRelative: false,
     // An entry point such as #host then loads only the files whose exports are used.
     treeshake: { moduleSideEffects: false },
-    plugins: [apart, asCommonJs, ordinaryProperties],
+    plugins: [apart, asCommonJs, ordinaryProperties, importedBuffer],
     // An unresolved import or a cycle between files would fail only when the code is loaded.
     onwarn: (warning) => {
       if (warning.code !== "UNUSED_EXTERNAL_IMPORT") throw new Error(warning.message);
