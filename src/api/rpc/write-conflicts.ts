@@ -62,8 +62,9 @@ function writesOfBranch(ops: readonly RequestOp[]): Writes | undefined {
   const deletes = joinDeletes(own, nested);
   if (deletes === undefined || joinDeletes([], nested.toReversed()) === undefined) return undefined;
   if (ownPuts.some((key) => isDeleted(deletes, key))) return undefined;
-  const puts = ownPuts.concat(nested.flatMap((writes) => writes.puts));
-  return puts.length > 1 && new Set(puts).size < puts.length ? undefined : { puts, deletes };
+  // Sorting finds repeated keys faster than a Set, for which V8 internalizes each string.
+  const puts = ownPuts.concat(nested.flatMap((writes) => writes.puts)).sort();
+  return puts.some((key, at) => at > 0 && key === puts[at - 1]) ? undefined : { puts, deletes };
 }
 
 /** Adds each part's deletes to `first`. Undefined if a part puts a key that is already deleted. */
