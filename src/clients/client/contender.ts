@@ -13,7 +13,7 @@ import type { Backoff } from "./backoff.ts";
 import { type Claim, type ClaimEvent, FREE, nextClaim } from "./claim.ts";
 import { cancelled, ClientError, isRefusal } from "./error.ts";
 import { isTransient } from "./error-table.ts";
-import { watchAfter } from "./patterns/context.ts";
+import { FINISHED, watchAfter } from "./patterns/context.ts";
 import type { RecipeClient } from "./recipe-client.ts";
 import { claimsOf, type Session } from "./session.ts";
 import { compare, op, type TxnParts } from "./txn.ts";
@@ -163,7 +163,7 @@ export class Contender {
    * fails in an outage or is aborted, that is done later. `onReleased` is called once it is gone.
    */
   release({ signal, timeoutMs }: WaitOptions, onReleased?: () => void): Promise<ResponseHeader> {
-    this.#released.abort();
+    this.#released.abort(FINISHED);
     const attempt = async (options: UnaryOptions): Promise<ResponseHeader> => {
       const header = await this.#remove(options);
       onReleased?.();

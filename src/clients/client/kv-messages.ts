@@ -1,11 +1,9 @@
 /** Converts KV arguments to wire messages, and wire responses to the public types. */
-import { endOfPrefix, type Key, latin1FromBytes, latin1FromText } from "#base";
+import { ByteReader, endOfPrefix, type Key, latin1FromBytes, latin1FromText } from "#base";
 import {
   decodeDeleteRangeResponse,
   decodeHeaderOf,
-  decodeKeyValue,
   decodePutResponse,
-  decodeRangeResponse,
   decodeTxnResponse,
   type DeleteRangeRequest,
   type DeleteRangeResponse as WireDeleteResponse,
@@ -14,6 +12,8 @@ import {
   type PutResponse as WirePutResponse,
   type RangeRequest,
   type RangeResponse as WireRangeResponse,
+  readKeyValue,
+  readRangeWith,
   type ResponseHeader,
   SortOrder,
   SortTarget,
@@ -35,6 +35,9 @@ import type {
 } from "./types.ts";
 
 const ASCII = /^[\0-\x7f]*$/;
+const NO_KEY = Buffer.alloc(0);
+/** Up to this length, a loop is faster than Buffer's `copy`. */
+const SHORT_KEY_BYTES = 64;
 
 /** Converts a key to its form in a message, a Latin-1 string with one character per byte. */
 function keyOf(key: Bytes): Key {
@@ -122,15 +125,18 @@ export function deleteRequestOf(
  * value is a view into `bytes`.
  */
 export function keyValueOf(bytes: EncodedKeyValue, strip = 0): KeyValue {
-  const kv = decodeKeyValue(bytes);
-  return {
-    key: Buffer.from(strip === 0 ? kv.key : kv.key.slice(strip), "latin1"),
-    createRevision: kv.createRevision,
-    modRevision: kv.modRevision,
-    version: kv.version,
-    value: kv.value,
-    lease: kv.lease,
-  };
+  return readKeyValue(new ByteReader(bytes), NO_KEY, (reader) => readKey(reader, strip));
+}
+
+/** Copies the key, so that a program that keeps only keys does not keep their responses. */
+function readKey(reader: ByteReader, strip: number): Buffer {
+  const length = reader.length();
+  const end = (reader.pos += length);
+  const key = Buffer.allocUnsafe(Math.max(0, length - strip));
+  const { buffer } = reader;
+  if (key.length > SHORT_KEY_BYTES) buffer.copy(key, 0, end - key.length, end);
+  else for (let to = 0, at = end - key.length; at < end;) key[to++] = buffer[at++] as number;
+  return key;
 }
 
 function optionalPair(bytes: EncodedKeyValue | undefined, strip: number): KeyValue | undefined {
@@ -176,7 +182,15 @@ function txnOf(response: WireTxnResponse, header: ResponseHeader, strip: number)
 }
 
 export function decodeRange(bytes: Buffer, strip: number): RangeResponse {
-  return rangeOf(decodeRangeResponse(bytes), decodeHeaderOf(bytes), strip);
+  const range = { revision: 0, kvs: new Array<KeyValue>(), more: false, count: 0 };
+  const readOwnKey = (reader: ByteReader): Buffer => readKey(reader, strip);
+  readRangeWith(new ByteReader(bytes), range, (reader) => {
+    const outer = reader.enter();
+    const kv = readKeyValue(reader, NO_KEY, readOwnKey);
+    reader.leave(outer);
+    return kv;
+  });
+  return { header: decodeHeaderOf(bytes), kvs: range.kvs, more: range.more, count: range.count };
 }
 
 export function decodePut(bytes: Buffer, strip: number): PutResponse {

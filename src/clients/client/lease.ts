@@ -101,6 +101,7 @@ export class Lease {
     const request = { id: readId(id, "the lease"), keys: call.keys ?? false };
     const response = await this.#core.unary(METHODS.leaseTimeToLive, request, call);
     const strip = this.#namespace.length;
+    if (strip === 0) return response;
     const keys = response.keys.filter((key) => key.subarray(0, strip).equals(this.#namespace));
     return { ...response, keys: keys.map((key) => key.subarray(strip)) };
   }

@@ -96,6 +96,7 @@ function headerOf(header: GeneratedHeader | undefined): t.ResponseHeader {
 }
 
 function bufferOf(bytes: Uint8Array): Buffer {
+  if (Buffer.isBuffer(bytes)) return bytes;
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 

@@ -59,9 +59,19 @@ export function sizeKeyOnlyPair(
 }
 
 export function decodeKeyValue(bytes: Buffer, lo = 0, hi = bytes.length): KeyValue {
-  const reader = new ByteReader(bytes, lo, hi);
-  const kv: KeyValue = {
-    key: "",
+  return readKeyValue(new ByteReader(bytes, lo, hi), "", readLatin1);
+}
+
+const readLatin1 = (reader: ByteReader): Key => reader.latin1();
+
+/** Reads a key-value up to the reader's end, with its key in the form that `readKey` gives it. */
+export function readKeyValue<K>(
+  reader: ByteReader,
+  noKey: K,
+  readKey: (reader: ByteReader) => K,
+): Omit<KeyValue, "key"> & { key: K } {
+  const kv = {
+    key: noKey,
     createRevision: 0,
     modRevision: 0,
     version: 0,
@@ -72,7 +82,7 @@ export function decodeKeyValue(bytes: Buffer, lo = 0, hi = bytes.length): KeyVal
     const tag = reader.tag();
     switch (tag) {
       case 10: // Field 1: key
-        kv.key = reader.latin1();
+        kv.key = readKey(reader);
         break;
       case 16: // Field 2: create_revision
         kv.createRevision = reader.int();

@@ -38,9 +38,20 @@ export function decodeRangeResponse(bytes: Buffer, lo = 0, hi = bytes.length): R
 }
 
 export function readRangeResponse(reader: ByteReader, response: RangeResponse): void {
+  readRangeWith(reader, response, readEncodedPair);
+}
+
+const readEncodedPair = (reader: ByteReader): EncodedKeyValue => reader.bytes();
+
+/** Reads a RangeResponse into `response`. `readPair` reads a key-value with its length. */
+export function readRangeWith<Pair>(
+  reader: ByteReader,
+  response: Omit<RangeResponse, "kvs"> & { kvs: Pair[] },
+  readPair: (reader: ByteReader) => Pair,
+): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
-    if (tag === 18) response.kvs.push(reader.bytes());
+    if (tag === 18) response.kvs.push(readPair(reader));
     else if (tag === 10) response.revision = readHeaderRevision(reader, response.revision);
     else if (tag === 24) response.more = reader.bool();
     else if (tag === 32) response.count = reader.int();
