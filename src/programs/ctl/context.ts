@@ -3,6 +3,7 @@ import type { Client, ClientOptions } from "#client";
 import { DEFAULT_MINOR } from "./compat.ts";
 import { CliError, type CliIo, Exit, type Flags, type Program } from "#cli";
 import { envNameOf, FORMATS, GLOBAL_FLAGS, readEnvironment } from "./globals.ts";
+import { type Printed, sendPrinted } from "./output.ts";
 
 export type Format = (typeof FORMATS)[number] | "pretty";
 
@@ -11,11 +12,11 @@ export type Format = (typeof FORMATS)[number] | "pretty";
  * requests another format, the command exits with code 4.
  */
 export interface Printable {
-  simple(): string | Uint8Array;
-  json?(): string;
-  fields?(): string;
+  simple(): Printed;
+  json?(): Printed;
+  fields?(): Printed;
   table?(): string;
-  protobuf?(): Uint8Array;
+  protobuf?(): Printed;
   pretty?(): string;
 }
 
@@ -108,7 +109,7 @@ export class Context {
     const { format } = this;
     const make = answer[format];
     if (make === undefined) throw unsupported(format);
-    this.io.stdout(make.call(answer));
+    sendPrinted(make.call(answer), (chunk) => this.io.stdout(chunk));
   }
 
   out(text: string | Uint8Array): void {

@@ -1,7 +1,8 @@
 /** Formats response headers and key-value pairs. */
 import type { KeyValue, ResponseHeader } from "#client";
 import { DEFAULT_MINOR } from "../compat.ts";
-import { type GoJson, omitEmpty } from "./json.ts";
+import type { Output } from "../output.ts";
+import { type GoJson, jsonList, omitEmpty } from "./json.ts";
 import { hex16, quote } from "#base";
 
 export interface PrintStyle {
@@ -53,15 +54,23 @@ export function headerFields(
   );
 }
 
-export function keyValueJson(kv: KeyValue): Record<string, GoJson> {
-  return omitEmpty({
-    key: kv.key,
-    create_revision: kv.createRevision,
-    mod_revision: kv.modRevision,
-    version: kv.version,
-    value: kv.value,
-    lease: kv.lease,
-  });
+/** Encodes a pair without its empty fields. There may be millions, so it avoids `omitEmpty`. */
+export function keyValueJson(kv: KeyValue): string {
+  const { key, createRevision, modRevision, version, value, lease } = kv;
+  let json = "";
+  const add = (field: string): void => void (json = json === "" ? field : `${json},${field}`);
+  if (key.length > 0) add(`"key":"${key.toString("base64")}"`);
+  if (createRevision !== 0) add(`"create_revision":${createRevision}`);
+  if (modRevision !== 0) add(`"mod_revision":${modRevision}`);
+  if (version !== 0) add(`"version":${version}`);
+  if (value.length > 0) add(`"value":"${value.toString("base64")}"`);
+  if (lease !== 0n) add(`"lease":${lease}`);
+  return `{${json}}`;
+}
+
+/** Undefined for an empty list. */
+export function keyValuesJson(kvs: readonly KeyValue[]): GoJson {
+  return kvs.length === 0 ? undefined : jsonList(kvs, keyValueJson);
 }
 
 /** Formats a key-value pair for `-w fields`. `prefix`, "Prev" or "", starts each field name. */
@@ -77,15 +86,13 @@ export function keyValueFields(prefix: string, kv: KeyValue, style: PrintStyle):
   );
 }
 
-const NEWLINE = Buffer.from("\n");
-
-/** Formats the key and the value on a line each; with --hex, as `\x61\x62`. */
-export function keyValueLines(kv: KeyValue, isHex: boolean, isValueOnly = false): Buffer {
-  const value = [isHex ? hexBytes(kv.value) : kv.value, NEWLINE];
-  if (isValueOnly) return Buffer.concat(value);
-  return Buffer.concat([isHex ? hexBytes(kv.key) : kv.key, NEWLINE, ...value]);
-}
-
-export function hexBytes(bytes: Buffer): Buffer {
-  return Buffer.from(bytes.toString("hex").replace(/../g, "\\x$&"), "latin1");
+/** Writes the key and the value on a line each. */
+export function writeKeyValue(
+  out: Output,
+  kv: KeyValue,
+  isHex: boolean,
+  isValueOnly = false,
+): void {
+  if (!isValueOnly) out.line(kv.key, isHex);
+  out.line(kv.value, isHex);
 }

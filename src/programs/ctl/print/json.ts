@@ -3,6 +3,7 @@
  * numbers in full, bytes in base64, and `<`, `>`, `&` and the line separators escaped.
  */
 import { runeLength } from "#base";
+import type { Output, Printed } from "../output.ts";
 
 export type GoJson =
   | undefined
@@ -12,20 +13,55 @@ export type GoJson =
   | bigint
   | string
   | Uint8Array
+  | WrittenJson
   | readonly GoJson[]
   | { readonly [name: string]: GoJson };
 
+type TextOutput = Pick<Output, "text">;
+
+/** A function that writes one JSON value. */
+type WrittenJson = (out: TextOutput) => void;
+
 /** Encodes a value as JSON. Undefined fields are left out; null stands for Go's nil. */
 export function goJson(value: GoJson): string {
-  if (value === null || value === undefined) return "null";
-  if (typeof value === "string") return jsonString(value);
-  if (typeof value === "object") {
-    if (value instanceof Uint8Array) return `"${Buffer.from(value).toString("base64")}"`;
-    if (Array.isArray(value)) return `[${value.map(goJson).join(",")}]`;
-    const fields = Object.entries(value).filter(([, field]) => field !== undefined);
-    return `{${fields.map(([name, field]) => `${jsonString(name)}:${goJson(field)}`).join(",")}}`;
+  let json = "";
+  writeJson({ text: (text) => void (json += text) }, value);
+  return json;
+}
+
+/** A line with a value that may be large. */
+export function jsonLine(value: GoJson): Printed {
+  return (out) => {
+    writeJson(out, value);
+    out.text("\n");
+  };
+}
+
+/** An array whose items are encoded only as they are written. */
+export function jsonList<T>(items: readonly T[], jsonOf: (item: T) => string): WrittenJson {
+  return (out) => {
+    out.text("[");
+    items.forEach((item, at) => out.text(at === 0 ? jsonOf(item) : `,${jsonOf(item)}`));
+    out.text("]");
+  };
+}
+
+function writeJson(out: TextOutput, value: GoJson): void {
+  if (value === null || value === undefined) return out.text("null");
+  if (typeof value === "function") return value(out);
+  if (typeof value === "string") return out.text(jsonString(value));
+  if (typeof value !== "object") return out.text(String(value));
+  if (value instanceof Uint8Array) return out.text(`"${Buffer.from(value).toString("base64")}"`);
+  const isArray = Array.isArray(value);
+  let separator = "";
+  out.text(isArray ? "[" : "{");
+  for (const [name, field] of isArray ? value.entries() : Object.entries(value)) {
+    if (!isArray && field === undefined) continue;
+    out.text(isArray ? separator : `${separator}${jsonString(String(name))}:`);
+    writeJson(out, field);
+    separator = ",";
   }
-  return String(value);
+  out.text(isArray ? "]" : "}");
 }
 
 /** Drops the fields that are zero, false or empty, as Go's JSON tag `omitempty` does. */

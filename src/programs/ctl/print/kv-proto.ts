@@ -7,28 +7,36 @@ import type {
   TxnResponse,
   TxnResult,
 } from "#client";
-import { latin1FromBytes } from "#base";
 import {
+  borrowKeyValue,
   type EncodedKeyValue,
   encodeDeleteRangeResponse,
   encodeKeyValue,
+  encodePair,
   encodePutResponse,
-  encodeRangeResponse,
+  encodeRangeHead,
+  encodeRangeTail,
   encodeTxnResponse,
   marshal,
   type ResponseOp,
   type TxnResponse as WireTxnResponse,
 } from "#wire";
+import type { Printed } from "../output.ts";
 
 export function keyValueProto(kv: KeyValue): EncodedKeyValue {
-  return marshal(encodeKeyValue, { ...kv, key: latin1FromBytes(kv.key) });
+  return marshal(encodeKeyValue, wirePair(kv));
 }
 
-export function rangeProto(answer: RangeResponse): Buffer {
-  return marshal(
-    (writer, body) => encodeRangeResponse(writer, answer.header, body),
-    wireRange(answer),
-  );
+function wirePair({ key, createRevision, modRevision, version, value, lease }: KeyValue) {
+  return { key: key.toString("latin1"), createRevision, modRevision, version, value, lease };
+}
+
+export function rangeProto({ header, kvs, more, count }: RangeResponse): Printed {
+  return (out) => {
+    out.encode(encodeRangeHead, header);
+    for (const kv of kvs) out.encode(encodePair, borrowKeyValue(wirePair(kv)));
+    out.encode((writer) => encodeRangeTail(writer, more, count), undefined);
+  };
 }
 
 export function putProto(answer: PutResponse): Buffer {

@@ -8,8 +8,16 @@ import type {
   TxnResult,
 } from "#client";
 import type { Printable } from "../context.ts";
-import { headerFields, headerJson, keyValueFields, keyValueJson, keyValueLines } from "./header.ts";
-import { type GoJson, goJson, omitEmpty } from "./json.ts";
+import type { Output } from "../output.ts";
+import {
+  headerFields,
+  headerJson,
+  keyValueFields,
+  keyValueJson,
+  keyValuesJson,
+  writeKeyValue,
+} from "./header.ts";
+import { type GoJson, jsonLine, omitEmpty } from "./json.ts";
 import { deleteProto, putProto, rangeProto, txnProto } from "./kv-proto.ts";
 
 export interface KvStyle {
@@ -22,84 +30,83 @@ export interface KvStyle {
 
 export function printRange(answer: RangeResponse, style: KvStyle): Printable {
   return {
-    simple: () => rangeLines(answer, style),
-    json: () => `${goJson(rangeJson(answer))}\n`,
-    fields: () => rangeFields(answer, style),
+    simple: () => (out) => rangeLines(out, answer, style),
+    json: () => jsonLine(rangeJson(answer)),
+    fields: () => (out) => rangeFields(out, answer, style),
     protobuf: () => rangeProto(answer),
   };
 }
 
 export function printPut(answer: PutResponse, style: KvStyle): Printable {
   return {
-    simple: () => putLines(answer, style),
-    json: () => `${goJson(putJson(answer))}\n`,
-    fields: () => putFields(answer, style),
+    simple: () => (out) => putLines(out, answer, style),
+    json: () => jsonLine(putJson(answer)),
+    fields: () => (out) => putFields(out, answer, style),
     protobuf: () => putProto(answer),
   };
 }
 
 export function printDelete(answer: DeleteResponse, style: KvStyle): Printable {
   return {
-    simple: () => deleteLines(answer, style),
-    json: () => `${goJson(deleteJson(answer))}\n`,
-    fields: () => deleteFields(answer, style),
+    simple: () => (out) => deleteLines(out, answer, style),
+    json: () => jsonLine(deleteJson(answer)),
+    fields: () => (out) => deleteFields(out, answer, style),
     protobuf: () => deleteProto(answer),
   };
 }
 
 export function printTxn(answer: TxnResponse, style: KvStyle): Printable {
   return {
-    simple: () => txnLines(answer, style),
-    json: () => `${goJson(txnJson(answer, style.minor))}\n`,
-    fields: () => txnFields(answer, style),
+    simple: () => (out) => txnLines(out, answer, style),
+    json: () => jsonLine(txnJson(answer, style.minor)),
+    fields: () => (out) => txnFields(out, answer, style),
     protobuf: () => txnProto(answer),
   };
 }
 
-function pairs(kvs: readonly KeyValue[], style: KvStyle): Buffer[] {
-  return kvs.map((kv) => keyValueLines(kv, style.isHex, style.isValueOnly));
+function pairLines(out: Output, kvs: readonly KeyValue[], style: KvStyle): void {
+  for (const kv of kvs) writeKeyValue(out, kv, style.isHex, style.isValueOnly);
 }
 
-function rangeLines(answer: RangeResponse, style: KvStyle): Buffer {
-  return Buffer.concat(pairs(answer.kvs, style));
+function rangeLines(out: Output, answer: RangeResponse, style: KvStyle): void {
+  pairLines(out, answer.kvs, style);
 }
 
-function putLines({ prevKv }: PutResponse, style: KvStyle): Buffer {
-  return Buffer.concat([
-    Buffer.from("OK\n"),
-    ...pairs(prevKv === undefined ? [] : [prevKv], style),
-  ]);
+function putLines(out: Output, { prevKv }: PutResponse, style: KvStyle): void {
+  out.text("OK\n");
+  if (prevKv !== undefined) pairLines(out, [prevKv], style);
 }
 
-function deleteLines(answer: DeleteResponse, style: KvStyle): Buffer {
-  return Buffer.concat([Buffer.from(`${answer.deleted}\n`), ...pairs(answer.prevKvs, style)]);
+function deleteLines(out: Output, answer: DeleteResponse, style: KvStyle): void {
+  out.text(`${answer.deleted}\n`);
+  pairLines(out, answer.prevKvs, style);
 }
 
-function txnLines(answer: TxnResponse, style: KvStyle): Buffer {
-  const parts = answer.responses.flatMap((result) => [
-    Buffer.from("\n"),
-    resultLines(result, style),
-  ]);
-  return Buffer.concat([Buffer.from(answer.succeeded ? "SUCCESS\n" : "FAILURE\n"), ...parts]);
+function txnLines(out: Output, answer: TxnResponse, style: KvStyle): void {
+  out.text(answer.succeeded ? "SUCCESS\n" : "FAILURE\n");
+  for (const result of answer.responses) {
+    out.text("\n");
+    resultLines(out, result, style);
+  }
 }
 
-function resultLines(result: TxnResult, style: KvStyle): Buffer {
+function resultLines(out: Output, result: TxnResult, style: KvStyle): void {
   switch (result.kind) {
     case "range":
-      return rangeLines(result.range, style);
+      return rangeLines(out, result.range, style);
     case "put":
-      return putLines(result.put, style);
+      return putLines(out, result.put, style);
     case "deleteRange":
-      return deleteLines(result.deleteRange, style);
+      return deleteLines(out, result.deleteRange, style);
     case "txn":
-      return txnLines(result.txn, style);
+      return txnLines(out, result.txn, style);
   }
 }
 
 function rangeJson(answer: RangeResponse): GoJson {
   return omitEmpty({
     header: headerJson(answer.header),
-    kvs: answer.kvs.map(keyValueJson),
+    kvs: keyValuesJson(answer.kvs),
     more: answer.more,
     count: answer.count,
   });
@@ -108,7 +115,7 @@ function rangeJson(answer: RangeResponse): GoJson {
 function putJson({ header, prevKv }: PutResponse): GoJson {
   return omitEmpty({
     header: headerJson(header),
-    prev_kv: prevKv === undefined ? undefined : keyValueJson(prevKv),
+    prev_kv: prevKv && ((out) => out.text(keyValueJson(prevKv))),
   });
 }
 
@@ -116,7 +123,7 @@ function deleteJson(answer: DeleteResponse): GoJson {
   return omitEmpty({
     header: headerJson(answer.header),
     deleted: answer.deleted,
-    prev_kvs: answer.prevKvs.map(keyValueJson),
+    prev_kvs: keyValuesJson(answer.prevKvs),
   });
 }
 
@@ -145,40 +152,38 @@ function resultJson(result: TxnResult, minor: number): GoJson {
   }
 }
 
-function rangeFields(answer: RangeResponse, style: KvStyle): string {
-  const { isHex, minor } = style;
-  const kvs = answer.kvs.map((kv) => keyValueFields("", kv, style)).join("");
-  const end = `"More" : ${answer.more}\n"Count" : ${answer.count}\n`;
-  return headerFields(answer.header, isHex, minor) + kvs + end;
+function rangeFields(out: Output, answer: RangeResponse, style: KvStyle): void {
+  out.text(headerFields(answer.header, style.isHex, style.minor));
+  for (const kv of answer.kvs) out.text(keyValueFields("", kv, style));
+  out.text(`"More" : ${answer.more}\n"Count" : ${answer.count}\n`);
 }
 
-function putFields({ header, prevKv }: PutResponse, style: KvStyle): string {
-  const before = prevKv === undefined ? "" : keyValueFields("Prev", prevKv, style);
-  return headerFields(header, style.isHex, style.minor) + before;
+function putFields(out: Output, { header, prevKv }: PutResponse, style: KvStyle): void {
+  out.text(headerFields(header, style.isHex, style.minor));
+  if (prevKv !== undefined) out.text(keyValueFields("Prev", prevKv, style));
 }
 
-function deleteFields(answer: DeleteResponse, style: KvStyle): string {
-  const kvs = answer.prevKvs.map((kv) => keyValueFields("Prev", kv, style)).join("");
-  const head = headerFields(answer.header, style.isHex, style.minor);
-  return `${head}"Deleted" : ${answer.deleted}
-${kvs}`;
+function deleteFields(out: Output, answer: DeleteResponse, style: KvStyle): void {
+  out.text(headerFields(answer.header, style.isHex, style.minor));
+  out.text(`"Deleted" : ${answer.deleted}\n`);
+  for (const kv of answer.prevKvs) out.text(keyValueFields("Prev", kv, style));
 }
 
-function txnFields(answer: TxnResponse, style: KvStyle): string {
-  const parts = answer.responses.map((result) => resultFields(result, style)).join("");
-  const head = headerFields(answer.header, style.isHex, style.minor);
-  return `${head}"Succeeded" : ${answer.succeeded}\n${parts}`;
+function txnFields(out: Output, answer: TxnResponse, style: KvStyle): void {
+  out.text(headerFields(answer.header, style.isHex, style.minor));
+  out.text(`"Succeeded" : ${answer.succeeded}\n`);
+  for (const result of answer.responses) resultFields(out, result, style);
 }
 
-function resultFields(result: TxnResult, style: KvStyle): string {
+function resultFields(out: Output, result: TxnResult, style: KvStyle): void {
   switch (result.kind) {
     case "range":
-      return rangeFields(result.range, style);
+      return rangeFields(out, result.range, style);
     case "put":
-      return putFields(result.put, style);
+      return putFields(out, result.put, style);
     case "deleteRange":
-      return deleteFields(result.deleteRange, style);
+      return deleteFields(out, result.deleteRange, style);
     case "txn":
-      return txnFields(result.txn, style);
+      return txnFields(out, result.txn, style);
   }
 }

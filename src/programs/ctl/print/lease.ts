@@ -10,8 +10,11 @@ import type {
 } from "#client";
 import { encodeHeader, encodeLeaseRevokeResponse, marshal } from "#wire";
 import type { Printable } from "../context.ts";
+import type { Output } from "../output.ts";
 import { areFieldsHex, headerFields, headerJson, type PrintStyle } from "./header.ts";
-import { type GoJson, goJson } from "./json.ts";
+import { type GoJson, goJson, jsonLine, jsonList } from "./json.ts";
+
+const SPACE = Buffer.from(" ");
 
 export function printGrant(answer: LeaseGrantResponse, style: PrintStyle): Printable {
   const { id, ttlSeconds: ttl } = answer;
@@ -51,7 +54,7 @@ export function printTimeToLive(
 ): Printable {
   const { id, ttlSeconds: ttl, grantedTtlSeconds: granted, keys } = answer;
   return {
-    simple: () => timeToLiveLine(answer, areKeysAsked),
+    simple: () => (out) => timeToLiveLine(out, answer, areKeysAsked),
     ...wrapped(answer.header, {
       id,
       ttl,
@@ -64,21 +67,27 @@ export function printTimeToLive(
   };
 }
 
-function timeToLiveLine(answer: LeaseTimeToLiveResponse, areKeysAsked: boolean): Buffer {
+function timeToLiveLine(out: Output, answer: LeaseTimeToLiveResponse, areKeysAsked: boolean): void {
   const { id, ttlSeconds: ttl, grantedTtlSeconds: granted, keys } = answer;
-  if (granted === 0 && ttl === -1) return Buffer.from(`lease ${hex16(id)} already expired\n`);
-  const line = `lease ${hex16(id)} granted with TTL(${granted}s), remaining(${ttl}s)`;
-  if (!areKeysAsked) return Buffer.from(`${line}\n`);
-  const space = Buffer.from(" ");
-  const joined = keys.flatMap((key, at) => (at === 0 ? [key] : [space, key]));
-  return Buffer.concat([Buffer.from(`${line}, attached keys([`), ...joined, Buffer.from("])\n")]);
+  if (granted === 0 && ttl === -1) return out.text(`lease ${hex16(id)} already expired\n`);
+  out.text(`lease ${hex16(id)} granted with TTL(${granted}s), remaining(${ttl}s)`);
+  if (!areKeysAsked) return out.text("\n");
+  out.text(", attached keys([");
+  keys.forEach((key, at) => {
+    if (at > 0) out.bytes(SPACE);
+    out.bytes(key);
+  });
+  out.text("])\n");
 }
 
 export function printLeases(answer: LeaseLeasesResponse, style: PrintStyle): Printable {
   const { header, leases } = answer;
   return {
-    simple: () => `found ${leases.length} leases\n${leases.map((id) => `${hex16(id)}\n`).join("")}`,
-    ...wrapped(header, { leases: leases.map((id) => ({ id })) }),
+    simple: () => (out) => {
+      out.text(`found ${leases.length} leases\n`);
+      for (const id of leases) out.text(`${hex16(id)}\n`);
+    },
+    ...wrapped(header, { leases: jsonList(leases, (id) => `{"id":${id}}`) }),
     fields: () =>
       headerFields(header, style.isHex, style.minor) +
       leases.map((id) => idField(id, style)).join(""),
@@ -95,7 +104,7 @@ function wrapped(
   fields: Readonly<Record<string, GoJson>>,
 ): Pick<Printable, "json" | "protobuf"> {
   return {
-    json: () => `${goJson({ ...headerJson(header), ...fields })}\n`,
+    json: () => jsonLine({ ...headerJson(header), ...fields }),
     protobuf: () => marshal(encodeHeader, header),
   };
 }

@@ -1,16 +1,17 @@
 /** Formats watch responses in every output format. */
-import type { KeyValue, ResponseHeader, WatchEvent } from "#client";
+import type { ResponseHeader, WatchEvent } from "#client";
 import { encodeWatchResponse, marshal } from "#wire";
 import type { Printable } from "../context.ts";
+import type { Output } from "../output.ts";
 import {
   headerFields,
   headerJson,
   keyValueFields,
   keyValueJson,
-  keyValueLines,
   type PrintStyle,
+  writeKeyValue,
 } from "./header.ts";
-import { type GoJson, goJson, omitEmpty } from "./json.ts";
+import { type GoJson, jsonLine, jsonList } from "./json.ts";
 import { keyValueProto } from "./kv-proto.ts";
 
 /** One unit of output: events, a progress notification, or the end of the watch. */
@@ -24,26 +25,26 @@ export interface Shown {
 export function printWatch(shown: Shown, style: PrintStyle): Printable {
   const { header, events } = shown;
   return {
-    simple: () => Buffer.concat(events.flatMap((event) => eventLines(event, style.isHex))),
-    json: () => `${goJson(watchJson(shown, style.minor))}\n`,
-    fields: () =>
-      headerFields(header, style.isHex, style.minor) +
-      events.map((event) => eventFields(event, style)).join(""),
+    simple: () => (out) => events.forEach((event) => eventLines(out, event, style.isHex)),
+    json: () => jsonLine(watchJson(shown, style.minor)),
+    fields: () => (out) => {
+      out.text(headerFields(header, style.isHex, style.minor));
+      for (const event of events) out.text(eventFields(event, style));
+    },
     protobuf: () => watchProto(shown),
   };
 }
 
+const NAMES = { put: Buffer.from("PUT"), delete: Buffer.from("DELETE") };
+
 export function eventName({ type }: WatchEvent): string {
-  return type === "put" ? "PUT" : "DELETE";
+  return type.toUpperCase();
 }
 
-function eventLines(event: WatchEvent, isHex: boolean): Buffer[] {
-  const name = Buffer.from(`${eventName(event)}\n`);
-  return [name, ...pairsOf(event).map((kv) => keyValueLines(kv, isHex))];
-}
-
-function pairsOf({ kv, prevKv }: WatchEvent): KeyValue[] {
-  return prevKv === undefined ? [kv] : [prevKv, kv];
+function eventLines(out: Output, event: WatchEvent, isHex: boolean): void {
+  out.line(NAMES[event.type], false);
+  if (event.prevKv !== undefined) writeKeyValue(out, event.prevKv, isHex);
+  writeKeyValue(out, event.kv, isHex);
 }
 
 function eventFields(event: WatchEvent, style: PrintStyle): string {
@@ -56,7 +57,7 @@ function watchJson({ header, events, end }: Shown, minor: number): GoJson {
   return {
     Header: headerJson(header),
     // Since 3.7, etcdctl prints an empty event list as null.
-    Events: minor >= 7 && events.length === 0 ? null : events.map(eventJson),
+    Events: minor >= 7 && events.length === 0 ? null : jsonList(events, eventJson),
     CompactRevision: end?.compactRevision ?? 0,
     Canceled: end !== undefined,
     Created: false,
@@ -64,12 +65,9 @@ function watchJson({ header, events, end }: Shown, minor: number): GoJson {
   };
 }
 
-function eventJson({ type, kv, prevKv }: WatchEvent): GoJson {
-  return omitEmpty({
-    type: type === "put" ? 0 : 1,
-    kv: keyValueJson(kv),
-    prev_kv: prevKv === undefined ? undefined : keyValueJson(prevKv),
-  });
+function eventJson({ type, kv, prevKv }: WatchEvent): string {
+  const before = prevKv === undefined ? "" : `,"prev_kv":${keyValueJson(prevKv)}`;
+  return `{${type === "put" ? "" : '"type":1,'}"kv":${keyValueJson(kv)}${before}}`;
 }
 
 function watchProto({ header, events, end }: Shown): Buffer {

@@ -3,7 +3,7 @@ import { bytesFromLatin1, shellWord } from "#base";
 import { shown } from "#key-view";
 import { SKIP_REASONS, type SkipReason, type UndoStep, Tally } from "#undo";
 import type { Context } from "../context.ts";
-import { hexBytes } from "../print/header.ts";
+import { hexText } from "../output.ts";
 import { goJson } from "../print/json.ts";
 import type { UndoPlan } from "./plan.ts";
 
@@ -62,7 +62,7 @@ export class Report {
     const key = bytesFromLatin1(step.key);
     const reason = step.action === "skip" ? step.reason : undefined;
     if (this.#isJson) return this.#json({ type, action: step.action, key, reason });
-    const name = this.#context.isHex ? hexBytes(key).toString() : shown(key);
+    const name = this.#context.isHex ? hexText(key) : shown(key);
     const why = reason === undefined ? "" : `  (${SKIP_REASONS[reason]})`;
     this.#text(`  ${step.action.padEnd(6)}  ${name}${why}`);
   }
