@@ -5,6 +5,7 @@ import { keyValueKey } from "#wire";
 import { BboltFile } from "./bbolt-reader.ts";
 import { DbHash } from "./db-hash.ts";
 import { SnapshotCorrupt } from "./errors.ts";
+import { KeySet } from "./key-set.ts";
 import { refuseOtherFormat } from "./other-formats.ts";
 import type { StreamHash } from "./types.ts";
 
@@ -101,9 +102,9 @@ export async function snapshotStatus(
   file: ReadableFile,
   countsRows = false,
 ): Promise<SnapshotStatus> {
-  const db = await BboltFile.open(file);
+  const db = await BboltFile.open(file, { reusesBuffers: true });
   const hash = new DbHash({ leavesLocalOut: false });
-  const liveKeys = new Set<string>();
+  const liveKeys = new KeySet();
   let rowCount = 0;
   let revision = 0;
   let version = "";
@@ -134,7 +135,7 @@ export async function snapshotStatus(
 /** Length of a revision in bucket `key`. A tombstone has one more byte. */
 const REVISION_BYTES = 17;
 
-function countKey(live: Set<string>, revision: Buffer, value: Buffer, path: string): void {
+function countKey(live: KeySet, revision: Buffer, value: Buffer, path: string): void {
   const key = unlessMalformed(() => keyValueKey(value));
   if (key === undefined) {
     const found = `an invalid key-value record in bucket key, at key ${revision.toString("hex")}`;
