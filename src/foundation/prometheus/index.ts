@@ -48,52 +48,55 @@ export function histogramOf(name: string, help: string, histogram: Histogram): H
 
 export function exposition(sources: readonly MetricSource[]): string {
   const byName = [...sources].sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
-  const lines: string[] = [];
+  let text = "";
   for (const source of byName) {
     const body = source.type === "histogram" ? histogramLines(source) : sampleLines(source);
-    if (body.length === 0) continue;
-    lines.push(
-      `# HELP ${source.name} ${source.help}`,
-      `# TYPE ${source.name} ${source.type}`,
-      ...body,
-    );
+    if (body === "") continue;
+    text += `# HELP ${source.name} ${source.help}\n# TYPE ${source.name} ${source.type}\n${body}`;
   }
-  return `${lines.join("\n")}\n`;
+  return text === "" ? "\n" : text;
 }
 
-function sampleLines({ name, samples }: Metric): string[] {
-  return samples().map(({ labels, value }) => `${name}${labelText(labels)} ${numberText(value)}`);
-}
-
-function histogramLines({ name, histograms }: HistogramMetric): string[] {
-  return histograms().flatMap(({ labels, histogram }) => bucketLines(name, labels, histogram));
-}
-
-function bucketLines(name: string, labels: Labels | undefined, histogram: Histogram): string[] {
-  const bucket = (le: string, count: number) =>
-    `${name}_bucket${labelText({ ...labels, le })} ${count}`;
-  const lines: string[] = [];
-  let cumulative = 0;
-  for (const [position, bound] of histogram.bounds.entries()) {
-    cumulative += histogram.counts[position] as number;
-    lines.push(bucket(numberText(bound), cumulative));
+function sampleLines({ name, samples }: Metric): string {
+  let text = "";
+  for (const { labels, value } of samples()) {
+    text += `${name}${labelText(labels)} ${numberText(value)}\n`;
   }
+  return text;
+}
+
+function histogramLines({ name, histograms }: HistogramMetric): string {
+  let text = "";
+  for (const { labels, histogram } of histograms()) text += bucketLines(name, labels, histogram);
+  return text;
+}
+
+function bucketLines(name: string, labels: Labels | undefined, histogram: Histogram): string {
   const own = labelText(labels);
-  lines.push(
-    bucket("+Inf", histogram.count),
-    `${name}_sum${own} ${numberText(histogram.sum)}`,
-    `${name}_count${own} ${histogram.count}`,
+  const bucket = `${name}_bucket${own.length > 2 ? `${own.slice(0, -1)},` : "{"}le="`;
+  let text = "";
+  let cumulative = 0;
+  histogram.bounds.forEach((bound, position) => {
+    cumulative += histogram.counts[position] as number;
+    text += `${bucket}${numberText(bound)}"} ${cumulative}\n`;
+  });
+  return (
+    `${text}${bucket}+Inf"} ${histogram.count}\n` +
+    `${name}_sum${own} ${numberText(histogram.sum)}\n${name}_count${own} ${histogram.count}\n`
   );
-  return lines;
 }
 
 function labelText(labels: Labels | undefined): string {
   if (labels === undefined) return "";
-  const pairs = Object.entries(labels).map(([name, value]) => `${name}="${escapeLabel(value)}"`);
-  return `{${pairs.join(",")}}`;
+  let text = "";
+  for (const name in labels) {
+    text += `${text === "" ? "" : ","}${name}="${escapeLabel(labels[name] as string)}"`;
+  }
+  return `{${text}}`;
 }
 
 function escapeLabel(value: string): string {
+  if (!/["\\\n]/.test(value)) return value;
   return value.replaceAll("\\", "\\\\").replaceAll('"', '\\"').replaceAll("\n", "\\n");
 }
 
