@@ -26,6 +26,8 @@ export class ProtoToJson {
   #rest: Buffer = EMPTY;
   /** Byte offset of the input that is not yet transcoded (`#rest`) in the outermost message. */
   #offset = 0;
+  /** How much is left of a `bytes` value whose opening quote has been written. */
+  #valueBytesLeft = 0;
 
   constructor(type: MessageType, lengthBytes: number) {
     this.#frames = [{ type, end: lengthBytes, last: undefined }];
@@ -43,6 +45,7 @@ export class ProtoToJson {
     const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     const reader = new ByteReader(bytes);
     for (let frame = this.#frames.at(-1); frame !== undefined; frame = this.#frames.at(-1)) {
+      if (this.#valueBytesLeft > 0 && !this.#readValue(reader)) break;
       const start = reader.pos;
       assert(this.#offset + start <= frame.end, "a field runs past the end of its message");
       if (this.#offset + start === frame.end) {
@@ -86,27 +89,39 @@ export class ProtoToJson {
       });
       return true;
     }
+    if (field?.kind === "bytes" && length > 0) {
+      this.#add(frame, field, '"');
+      this.#valueBytesLeft = length;
+      return true;
+    }
     if (start + length > reader.end) return false;
     reader.pos += length;
     if (field === undefined || (length === 0 && isOptional(field))) return true;
-    const text = reader.buffer.toString(
-      field.kind === "bytes" ? "base64" : "utf8",
-      start,
-      reader.pos,
-    );
-    this.#add(frame, field, field.kind === "bytes" ? `"${text}"` : JSON.stringify(text));
+    this.#add(frame, field, JSON.stringify(reader.buffer.toString("utf8", start, reader.pos)));
     return true;
+  }
+
+  /** Transcodes what has arrived of a `bytes` value. Returns false if more is to come. */
+  #readValue(reader: ByteReader): boolean {
+    const start = reader.pos;
+    const arrived = reader.end - start;
+    const isWhole = arrived >= this.#valueBytesLeft;
+    // Base64 pads anything but a multiple of three bytes.
+    const count = isWhole ? this.#valueBytesLeft : arrived - (arrived % 3);
+    reader.pos += count;
+    this.#valueBytesLeft -= count;
+    this.#text += reader.buffer.toString("base64", start, reader.pos);
+    if (isWhole) this.#text += '"';
+    return isWhole;
   }
 
   #add(frame: Frame, field: JsonField, json: string): void {
     const { last } = frame;
     frame.last = field;
-    if (last === field && field.isRepeated) {
-      this.#text += `,${json}`;
-      return;
-    }
-    if (last !== undefined) this.#text += last.isRepeated ? "]," : ",";
-    this.#text += `"${field.name}":${field.isRepeated ? "[" : ""}${json}`;
+    if (last === field && field.isRepeated) this.#text += ",";
+    else if (last === undefined) this.#text += field.opening;
+    else this.#text += (last.isRepeated ? "]," : ",") + field.opening;
+    this.#text += json;
   }
 }
 
@@ -120,14 +135,22 @@ function hasVarint({ buffer, pos, end }: ByteReader): boolean {
   return false;
 }
 
+/** A number where that is exact, because it converts to text faster than a bigint. */
+function integerOf(reader: ByteReader, { kind }: JsonField): number | bigint {
+  const start = reader.pos;
+  const value = reader.uint();
+  if (Number.isSafeInteger(value)) return value;
+  reader.pos = start;
+  return kind === "int64" ? reader.bigInt() : reader.bigUint();
+}
+
 function varintToJson(reader: ByteReader, field: JsonField): string {
   switch (field.kind) {
     case "bool":
       return String(reader.bool());
     case "int64":
-      return `"${reader.bigInt()}"`;
     case "uint64":
-      return `"${reader.bigUint()}"`;
+      return `"${integerOf(reader, field)}"`;
     case "enum": {
       const value = reader.int32();
       const known = field.values.find(([, number]) => number === value);

@@ -9,6 +9,8 @@ type Scalar = "bool" | "uint32" | "int64" | "uint64" | "string" | "bytes";
 
 export interface JsonField {
   readonly name: string;
+  /** The JSON before the field's value, or before the first of a list. */
+  readonly opening: string;
   /** The protobuf tag: field number and wire type. */
   readonly tag: number;
   readonly kind: Scalar | "enum" | "message";
@@ -54,8 +56,10 @@ function fieldOf(
   const kind = typeof type === "function" ? type() : type;
   const message = typeof kind === "object" ? messageType(kind) : undefined;
   const isDelimited = message !== undefined || kind === "string" || kind === "bytes";
+  const name = names?.[key] ?? snakeCase(key);
   return {
-    name: names?.[key] ?? snakeCase(key),
+    name,
+    opening: `"${name}":${label === "list" ? "[" : ""}`,
     tag: (number << 3) | (isDelimited ? 2 : 0),
     kind: typeof kind === "object" ? "message" : kind,
     isRepeated: label === "list",
