@@ -102,9 +102,13 @@ class Form {
     return bytes.latin1Slice(0, length);
   }
 
-  flag(name: string, shown = `"${name}"`): boolean {
-    const value = BOOLEANS.get(this.values.get(name) ?? "false");
-    if (value === undefined) this.fail(V2Code.INVALID_FIELD, `invalid value for ${shown}`);
+  flag(name: string, quotes = '"'): boolean {
+    const text = this.values.get(name);
+    if (text === undefined) return false;
+    const value = BOOLEANS.get(text);
+    if (value === undefined) {
+      this.fail(V2Code.INVALID_FIELD, `invalid value for ${quotes}${name}${quotes}`);
+    }
     return value === true;
   }
 
@@ -154,8 +158,8 @@ export function parseKeyRequest(request: Request, nowMs: number): KeyRequest | V
   if (prevValue === "") form.fail(V2Code.PREV_VALUE_REQUIRED, '"prevValue" cannot be empty');
   const noValueOnSuccess = form.flag("noValueOnSuccess");
   const expiresAtMs = expiryOf(form, nowMs);
-  const prevExist = form.values.has("prevExist") ? form.flag("prevExist", "prevExist") : undefined;
-  const refresh = form.flag("refresh", "refresh");
+  const prevExist = form.values.has("prevExist") ? form.flag("prevExist", "") : undefined;
+  const refresh = form.flag("refresh", "");
   const value = form.values.get("value") ?? "";
   if (refresh && value !== "")
     form.fail(V2Code.VALUE_ON_REFRESH, "A value was provided on a refresh");

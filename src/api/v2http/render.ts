@@ -4,7 +4,7 @@ import type { HttpResponse } from "#io";
 import type { V2Code, V2Event, V2Failure, V2Node } from "#v2store";
 
 /** A listing is rendered in chunks of about this many characters: a few milliseconds each. */
-const CHUNK_LENGTH = 256 * 1024;
+export const CHUNK_LENGTH = 256 * 1024;
 
 const ERRORS: Readonly<Record<V2Code, readonly [status: number, message: string]>> = {
   100: [404, "Key not found"],
@@ -62,7 +62,8 @@ export function eventJson(event: V2Event, nowMs: number): string {
 export function* listingJson(nodes: readonly V2Node[], nowMs: number): Generator<string, string> {
   let text = '{"action":"get","node":';
   const open: V2Node[] = [];
-  for (const [position, node] of nodes.entries()) {
+  for (let position = 0; position < nodes.length; position += 1) {
+    const node = nodes[position] as V2Node;
     const nextDepth = nodes[position + 1]?.depth ?? -1;
     text += head(node, nowMs);
     if (nextDepth > node.depth) {
@@ -99,8 +100,11 @@ function tail({ modifiedIndex, createdIndex, depth }: V2Node): string {
   return depth === 0 ? "}" : `,"modifiedIndex":${modifiedIndex},"createdIndex":${createdIndex}}`;
 }
 
+const NEEDS_ENCODING = /[^ !#-[\]-~]/;
+
 /** Renders bytes as a JSON string. Invalid UTF-8 becomes U+FFFD, as in etcd. */
 function stringJson(bytes: Key): string {
+  if (!NEEDS_ENCODING.test(bytes)) return `"${bytes}"`;
   const isAscii = !/[\x80-\xff]/.test(bytes);
   return JSON.stringify(isAscii ? bytes : Buffer.from(bytes, "latin1").toString());
 }

@@ -61,7 +61,8 @@ export function deleteNode(backend: Backend, node: V2Node): void {
 function keyOf({ createdIndex, depth }: V2Node): Buffer {
   const key = Buffer.allocUnsafe(NODE_PREFIX.length + 12);
   key.set(NODE_PREFIX);
-  key.writeUInt32BE(depth, key.writeBigUInt64BE(BigInt(createdIndex), NODE_PREFIX.length));
+  const low = key.writeUInt32BE(Math.floor(createdIndex / 2 ** 32), NODE_PREFIX.length);
+  key.writeUInt32BE(depth, key.writeUInt32BE(createdIndex >>> 0, low));
   return key;
 }
 

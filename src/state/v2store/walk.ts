@@ -76,11 +76,11 @@ function* sortByName(entries: readonly V2Entry[], budget: WorkBudget): Sliced<V2
 
 function* merge(left: V2Entry[], right: V2Entry[], budget: WorkBudget): Sliced<V2Entry[]> {
   const merged: V2Entry[] = [];
-  for (let l = 0, r = 0; l < left.length || r < right.length;) {
-    const [a, b] = [left[l], right[r]];
-    const isLeft = b === undefined || (a !== undefined && a.name < b.name);
+  let [l, r] = [0, 0];
+  while (l < left.length && r < right.length) {
+    const isLeft = (left[l] as V2Entry).name < (right[r] as V2Entry).name;
     merged.push((isLeft ? left[l++] : right[r++]) as V2Entry);
     if (budget.spend(VISIT_UNITS)) yield;
   }
-  return merged;
+  return merged.concat(left.slice(l), right.slice(r));
 }
