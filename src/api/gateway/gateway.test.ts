@@ -3,10 +3,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Code } from "#errors";
 import type { Method, ServerStream } from "#grpc";
-import type { HttpChannel, HttpRequest, HttpResponse } from "#io";
+import type { HttpChannel, HttpRequest, HttpResponse, UnreadResponse } from "#io";
 import { ManualTime } from "#fakes";
 import { hasGone, Scheduler } from "#scheduler";
-import { encodeMessage, SnapshotResponseSchema } from "#wire";
+import {
+  encodeMessage,
+  encodePutResponse,
+  marshal,
+  marshalKeyValue,
+  SnapshotResponseSchema,
+} from "#wire";
 import { withAccessControl } from "./access-control.ts";
 import { JsonGateway } from "./gateway.ts";
 
@@ -33,7 +39,9 @@ const ROUTES: Readonly<Record<string, string>> = {
 
 function gatewayOf(path: string, method: Method, refusesNames = true) {
   const time = new ManualTime();
+  const unread = new Set<UnreadResponse>();
   const gateway = new JsonGateway({
+    unread,
     methods: new Map([
       [path, { ...method, policy: { gateway: [ROUTES[path]], duration: "short" } }],
     ]),
@@ -47,7 +55,7 @@ function gatewayOf(path: string, method: Method, refusesNames = true) {
   });
   const ask = (route: string, more: Partial<HttpRequest> = {}) =>
     gateway.handle(requestOf(route, more)) as Promise<HttpResponse>;
-  return { time, ask };
+  return { time, ask, unread };
 }
 
 /** A client that reads nothing until `hasCapacity` is set. */
@@ -127,6 +135,46 @@ test("gateway: a large response waits for a slow client, and arrives whole", asy
       { error: { code: 14, message: "stopped" } },
     ],
   );
+});
+
+test("gateway: a large response counts as unread until it is sent, or dropped with an abort", async () => {
+  const value = Buffer.alloc(1_000_000, 7);
+  const prevKv = marshalKeyValue({
+    key: "k",
+    createRevision: 1,
+    modRevision: 1,
+    version: 1,
+    value,
+    lease: 0n,
+  });
+  const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };
+  const response = marshal(
+    (writer) => encodePutResponse(writer, header, { revision: 1, prevKv }),
+    0,
+  );
+  const { time, ask, unread } = gatewayOf("/etcdserverpb.KV/Put", {
+    kind: "unary",
+    handle: (call) => call.respond(response),
+  });
+  const turns = (): void => {
+    for (let turn = 0; turn < 20; turn += 1) time.turn();
+  };
+  const asked = [ask("/v3/kv/put"), ask("/v3/kv/put")];
+  turns();
+  const [read, dropped] = (await Promise.all(asked)).map(attach);
+  assert.ok(read !== undefined && dropped !== undefined);
+  turns();
+  assert.deepEqual(
+    [...unread].map(({ heldBytes }) => heldBytes >= value.length),
+    [true, true],
+  );
+  read.client.hasCapacity = true;
+  read.channel.onDrain?.();
+  turns();
+  assert.equal(JSON.parse(read.client.text).prev_kv.value, value.toString("base64"));
+  assert.equal(unread.size, 1);
+  for (const held of unread) held.destroy();
+  assert.deepEqual([dropped.client.end, unread.size], ["aborted", 0]);
 });
 
 test("gateway: requests of a stream go to the handler only as fast as it takes them", () => {

@@ -11,7 +11,9 @@ import {
   type HttpRequest,
   type HttpResponse,
   identityOfPeer,
+  type PeerInfo,
   type Timers,
+  type UnreadResponse,
 } from "#io";
 import type { ServedMethods } from "#rpc";
 import type { Scheduler } from "#scheduler";
@@ -38,6 +40,8 @@ export interface JsonGatewayOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly scheduler: Scheduler;
+  /** Gets the calls that hold a large response, for as long as they do. */
+  readonly unread?: Set<UnreadResponse>;
   /** Largest request once it is encoded as protobuf. */
   readonly messageBytesMax: number;
   /** Minor version of etcd whose error format is used. */
@@ -117,9 +121,9 @@ export class JsonGateway {
     const deadlineMs = timeoutMs > 0 ? startMs + timeoutMs : Number.POSITIVE_INFINITY;
     // As in etcd, a client certificate does not authenticate a gateway call: a browser would send
     // the certificate on behalf of any web page.
-    const { certificateCommonName: _, ...peer } = request.peer;
+    const peer = withoutCertificate(request.peer);
     const caller = { peer, metadata: metadataOf(request), deadlineMs, hasLeft: request.hasLeft };
-    const json = new JsonCall(target, caller, output, this.#options.scheduler);
+    const json = new JsonCall(target, caller, output, this.#options);
     const { call } = json;
     // The certificate's common name still identifies the client for scheduling and statistics,
     // because those grant no access.
@@ -158,6 +162,13 @@ export class JsonGateway {
     const body = errorJson(code, message, { isStream: false, isLegacy: this.#isLegacy });
     return { status: httpStatusOf(code), headers: JSON_HEADERS, body };
   }
+}
+
+const anonymousPeers = new WeakMap<PeerInfo, PeerInfo>();
+
+/** The same object for all calls of a connection, which is how others tell connections apart. */
+function withoutCertificate(peer: PeerInfo): PeerInfo {
+  return anonymousPeers.getOrInsertComputed(peer, ({ certificateCommonName: _, ...rest }) => rest);
 }
 
 function serveWebSocket(

@@ -7,6 +7,7 @@
  */
 import { Code } from "#errors";
 import { type CallOrigin, LocalCall, type LocalReceiver, type MethodStats } from "#grpc";
+import type { PeerInfo, UnreadResponse } from "#io";
 import type { ServedMethod } from "#rpc";
 import type { Scheduler } from "#scheduler";
 import { InvalidJson, JsonReader } from "./json-reader.ts";
@@ -26,6 +27,7 @@ const UNARY_TEXT_MAX = 256 * 1024;
 const STREAM_TEXT_MAX = 16 * 1024 * 1024;
 /** Requests of a stream that are decoded in one event-loop iteration. */
 const REQUESTS_PER_SLICE = 64;
+const DROPPED = "holdfast: the member is near its memory limit, and dropped this unread response";
 
 export interface Target {
   readonly path: string;
@@ -36,7 +38,7 @@ export interface Target {
   readonly messageBytesMax: number;
 }
 
-export class JsonCall implements LocalReceiver {
+export class JsonCall implements LocalReceiver, UnreadResponse {
   readonly call: LocalCall;
   /** Called whenever all requests received so far have been passed to the gRPC handler. */
   onInputTaken = (): void => {};
@@ -45,6 +47,7 @@ export class JsonCall implements LocalReceiver {
   readonly #target: Target;
   readonly #output: ResponseOutput;
   readonly #scheduler: Scheduler;
+  readonly #unread: Set<UnreadResponse> | undefined;
   readonly #inputs: JsonReader[] = [];
   #hasRequest = false;
   #isFeeding = false;
@@ -52,10 +55,18 @@ export class JsonCall implements LocalReceiver {
   #text = "";
   /** Queued work on the response, waiting for the next event-loop iteration or a slow client. */
   #backlog: (() => void)[] = [];
+  /** The size of the chunks that the backlog has kept since it was last empty. */
+  #backlogBytes = 0;
   #isOutputFull = false;
   #isPumping = false;
 
-  constructor(target: Target, caller: CallOrigin, output: ResponseOutput, scheduler: Scheduler) {
+  constructor(
+    target: Target,
+    caller: CallOrigin,
+    output: ResponseOutput,
+    { scheduler, unread }: { scheduler: Scheduler; unread?: Set<UnreadResponse> },
+  ) {
+    this.#unread = unread;
     this.#target = target;
     this.#output = output;
     this.#scheduler = scheduler;
@@ -70,7 +81,26 @@ export class JsonCall implements LocalReceiver {
   /** Cancels the call because the client has disconnected. */
   cancel(): void {
     this.call.cancel();
+    this.#clearBacklog();
+  }
+
+  get peer(): PeerInfo {
+    return this.call.peer;
+  }
+
+  get heldBytes(): number {
+    return this.#backlogBytes + this.#text.length;
+  }
+
+  destroy(): void {
+    this.cancel();
+    this.#output.finish(Code.UNAVAILABLE, DROPPED);
+  }
+
+  #clearBacklog(): void {
     this.#backlog = [];
+    this.#backlogBytes = 0;
+    this.#unread?.delete(this);
   }
 
   // ---- requests ----
@@ -139,6 +169,8 @@ export class JsonCall implements LocalReceiver {
       return !this.#isOutputFull;
     }
     const copy = Buffer.from(chunk);
+    this.#backlogBytes += copy.length;
+    this.#unread?.add(this);
     for (let at = 0; at === 0 || at < copy.length; at += SLICE_BYTES) {
       this.#backlog.push(() => this.#transcode(copy.subarray(at, at + SLICE_BYTES)));
     }
@@ -173,8 +205,9 @@ export class JsonCall implements LocalReceiver {
     this.#scheduler.later(this.call, () => {
       this.#isPumping = false;
       this.#backlog.shift()?.();
-      if (this.#backlog.length > 0) this.#pumpSoon();
-      else if (!this.#isOutputFull) this.call.drained();
+      if (this.#backlog.length > 0) return this.#pumpSoon();
+      this.#clearBacklog();
+      if (!this.#isOutputFull) this.call.drained();
     });
   }
 }

@@ -16,7 +16,13 @@ import type { V2Request } from "#wire";
 import { isDenial, type V2Access } from "./access.ts";
 import { KEYS_PATH, type KeyRequest, parseKeyRequest } from "./key-request.ts";
 import { meteredKeyOf, meteredResponse } from "./metered.ts";
-import { eventJson, failureResponse, listingJson, methodNotAllowed } from "./render.ts";
+import {
+  CHUNK_LENGTH,
+  eventJson,
+  failureResponse,
+  listingJson,
+  methodNotAllowed,
+} from "./render.ts";
 import type { StoreStats } from "./stats.ts";
 import type { Forward, V2Options } from "./types.ts";
 import { type Watcher, V2WatchHub } from "./watch-hub.ts";
@@ -101,7 +107,11 @@ export class KeysApi {
     }
     const response =
       result instanceof V2Failure ? failureResponse(result, this.#clusterId) : result;
-    return meteredResponse(isOverLimit ? { ...response, status: 429 } : response, meter);
+    return meteredResponse(
+      isOverLimit ? { ...response, status: 429 } : response,
+      meter,
+      this.#options.member.memory,
+    );
   }
 
   async #forward(http: HttpRequest, { quorum }: KeyRequest, forward: Forward): ReturnType<Forward> {
@@ -199,6 +209,9 @@ export class KeysApi {
     const headers = this.#headers(index);
     const chunks = listingJson(nodes, clock.wallMs());
     const first = chunks.next();
+    const { length } = first.value;
+    const shortage = length < CHUNK_LENGTH ? undefined : member.memory?.refusalOf(length);
+    if (shortage !== undefined) return shortage;
     if (first.done === true) return { status: 200, headers, body: first.value };
     const stream = (channel: HttpChannel): void =>
       isHead ? channel.end() : sendChunks(channel, first.value, chunks, later);

@@ -2,6 +2,9 @@
 import type { Key } from "#base";
 import { Code } from "#errors";
 import type { CallMeter, HttpChannel, HttpResponse } from "#io";
+import type { MemberMemory } from "#member";
+
+type Memory = Pick<MemberMemory, "allocates"> | undefined;
 
 /**
  * Returns the key that a request's load is counted under. A recursive request gets a trailing
@@ -11,25 +14,39 @@ export function meteredKeyOf({ key, recursive }: { key: Key; recursive: boolean 
   return recursive && key !== "/" ? `${key}/` : key;
 }
 
-/** Counts the response's bytes in `meter`, and ends the metering when the last byte is written. */
-export function meteredResponse(response: HttpResponse, meter: CallMeter): HttpResponse {
+/** Reports the response's bytes, and ends the metering when the last of them is written. */
+export function meteredResponse(
+  response: HttpResponse,
+  meter: CallMeter,
+  memory: Memory,
+): HttpResponse {
+  const sent = (text: string | Buffer): void => {
+    const bytes = Buffer.byteLength(text);
+    meter.sent(bytes);
+    // The text, and the copy that waits for the client.
+    memory?.allocates(2 * bytes);
+  };
   const { stream, body, status } = response;
   if (stream !== undefined) {
-    return { ...response, stream: (channel) => stream(meteredChannel(channel, meter)) };
+    return { ...response, stream: (channel) => stream(meteredChannel(channel, meter, sent)) };
   }
-  meter.sent(Buffer.byteLength(body));
+  sent(body);
   // A missing key or a failed comparison is not counted as a failure, as in the v3 API.
   meter.ended(status < 400 || status === 404 || status === 412 ? Code.OK : Code.UNKNOWN);
   return response;
 }
 
-function meteredChannel(channel: HttpChannel, meter: CallMeter): HttpChannel {
+function meteredChannel(
+  channel: HttpChannel,
+  meter: CallMeter,
+  sent: (text: string) => void,
+): HttpChannel {
   const metered: HttpChannel = {
     onDrain: undefined,
     onClose: undefined,
     onMessage: undefined,
     write: (text) => {
-      meter.sent(Buffer.byteLength(text));
+      sent(text);
       return channel.write(text);
     },
     pause: () => channel.pause(),

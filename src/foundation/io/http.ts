@@ -55,6 +55,14 @@ export interface HttpResponse {
   readonly hangsUp?: true;
 }
 
+/** Response data that waits for a client. A member that is short of memory may drop it. */
+export interface UnreadResponse {
+  readonly peer: PeerInfo;
+  readonly heldBytes: number;
+  /** Frees the data, and lets the client see that its response is incomplete. */
+  destroy(): void;
+}
+
 /** Handles one request. If the promise rejects, the client gets status 500. */
 export type HttpHandler = (request: HttpRequest) => Promise<HttpResponse>;
 

@@ -4,7 +4,13 @@ export type { Disk, OpenFile, ReadableFile } from "./disk.ts";
 export { type DiskSpaceFound, diskSpaceOf, DiskTooFull } from "./disk-space.ts";
 export type { Entropy } from "./entropy.ts";
 export { plainResponse } from "./http.ts";
-export type { HttpChannel, HttpHandler, HttpRequest, HttpResponse } from "./http.ts";
+export type {
+  HttpChannel,
+  HttpHandler,
+  HttpRequest,
+  HttpResponse,
+  UnreadResponse,
+} from "./http.ts";
 export { readAll, statusText } from "./http-body.ts";
 export type {
   HttpBody,

@@ -1,7 +1,7 @@
 /**
  * A gRPC server. It does not listen itself: the caller passes each accepted connection to `serve`.
  */
-import type { Connection, Timer } from "#io";
+import type { Connection, Timer, UnreadResponse } from "#io";
 import { FlushQueue } from "./flush-queue.ts";
 import { KEEPALIVE_DEFAULT } from "./keepalive.ts";
 import { GRPC_LIMITS_DEFAULT, SERVER_TICK_MS } from "./limits.ts";
@@ -80,13 +80,14 @@ export class GrpcServer {
   /**
    * Frees memory by closing connections, starting with the connection that holds the most. Stops
    * once `wantedBytes` are freed, or the remaining connections together hold at most `keptBytes`.
-   * Returns the address and held bytes of each closed connection.
+   * `others` compete with the connections. Returns the address and held bytes of all it closed.
    */
   shed(
     wantedBytes: number,
     keptBytes: number,
+    others: Iterable<UnreadResponse> = [],
   ): { readonly address: string; readonly bytes: number }[] {
-    const held = [...this.#connections].map((one) => ({ one, bytes: one.heldBytes }));
+    const held = [...this.#connections, ...others].map((one) => ({ one, bytes: one.heldBytes }));
     let total = held.reduce((sum, { bytes }) => sum + bytes, 0);
     const bytesMax = Math.max(keptBytes, total - wantedBytes);
     const closed = [];

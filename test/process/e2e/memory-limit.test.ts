@@ -116,12 +116,20 @@ async function overload(t: TestContext, server: Server, client: TestClient, scal
 test("--memory-limit: live memory above 75 % → puts are refused, gets and deletes work, and it recovers", async (t) => {
   const preload = `--import=${new URL("../../support/harness/memory-ballast.mjs", import.meta.url).href}`;
   const { server, client } = await started(t, {
-    flags: [LIMIT_FLAG],
+    flags: [LIMIT_FLAG, "--enable-v2"],
     env: { ...LAUNCHER_ENV, NODE_OPTIONS: `${LAUNCHER_ENV.NODE_OPTIONS} ${preload}` },
   });
   assert.equal(await metric(server, "limit_bytes"), LIMIT_BYTES);
   const key = Buffer.from("k");
   await client.must(METHODS.put, { key });
+  const v2 = (name: string): string => `${server.url}/v2/keys/${name}`;
+  for (const [name, bytes] of Object.entries({ small: 1, large: MIB })) {
+    const body = new URLSearchParams({ value: "v".repeat(bytes) });
+    assert.equal(
+      (await fetch(`${v2(name)}?noValueOnSuccess=true`, { method: "PUT", body })).status,
+      201,
+    );
+  }
 
   process.kill(server.pid, "SIGUSR2");
   await server.says(/memory is near the limit; refusing writes/);
@@ -130,6 +138,8 @@ test("--memory-limit: live memory above 75 % → puts are refused, gets and dele
   assert.match(`${answer.refusal.code} ${answer.refusal.message}`, /^8 .* near its memory limit/);
   assert.equal(await metric(server, "refused_total"), 1);
   assert.equal((await client.must(METHODS.range, { key })).kvs.length, 1);
+  assert.equal((await http(v2("small"))).status, 200);
+  assert.match((await http(v2("large"))).body, /"errorCode":300.* near its memory limit/);
   assert.equal(Number((await client.must(METHODS.deleteRange, { key })).deleted), 1);
 
   await prove(new Operator([server]), "memory-nearly-used", {

@@ -8,11 +8,14 @@ import {
   type HttpRequest,
   type HttpResponse,
   type Logger,
+  type PeerInfo,
   plainResponse,
+  type UnreadResponse,
 } from "#io";
 import { AcceptedServer } from "./accepted-server.ts";
-import { joinHeaders } from "./http-body.ts";
+import { hasBody, joinHeaders } from "./http-body.ts";
 import { peerOf } from "../net/socket-connection.ts";
+import { trackOutput } from "./unread-output.ts";
 import type { Upgrade } from "./websocket.ts";
 
 /** The default body size limit. It fits the largest request as JSON, where base64 adds a third. */
@@ -23,13 +26,18 @@ const BODY_BYTES_DEFAULT = 2 * (REQUEST_BYTES_MAX + GRPC_OVERHEAD_BYTES);
  * cannot tell the difference.
  */
 const HALF_CLOSED_MS_MAX = 500;
+/** The kernel takes a body of this size at once. node:http limits how many more can wait. */
+const SMALL_BODY_BYTES = 16 * 1024;
 const EMPTY = Buffer.alloc(0);
+/** A path that a URL parser would not change, before the query or the end of the target. */
+const NORMAL_PATH = /^\/[\w-][\w/-]*(?=\?|$)/;
 
 export interface Http1Options {
   readonly headersTimeoutMs: number;
   /** Largest request body or WebSocket message. A larger body gets 413 and is disconnected. */
   readonly bodyBytesMax?: number | undefined;
   readonly logger: Logger;
+  readonly unread?: Set<UnreadResponse> | undefined;
 }
 
 export class Http1Server {
@@ -38,10 +46,12 @@ export class Http1Server {
   readonly #handler: HttpHandler;
   readonly #logger: Logger;
   readonly #bodyBytesMax: number;
+  readonly #unread: Set<UnreadResponse>;
 
   constructor(handler: HttpHandler, options: Http1Options) {
     this.#handler = handler;
     this.#logger = options.logger;
+    this.#unread = options.unread ?? new Set();
     this.#bodyBytesMax = options.bodyBytesMax ?? BODY_BYTES_DEFAULT;
     const { headersTimeoutMs } = options;
     this.server = new AcceptedServer(
@@ -59,19 +69,37 @@ export class Http1Server {
   }
 
   #onRequest(message: IncomingMessage, response: ServerResponse): void {
+    // A pipelined request has no socket yet, and must not overtake one whose body is being read.
+    const isFirst = response.socket !== null;
+    if (isFirst && !hasBody(message)) return void this.#serve(message, EMPTY, response);
+    const refuse = (): void => {
+      if (response.headersSent) return;
+      const { status, headers, body } = TOO_LARGE;
+      response.writeHead(status, {
+        ...headers,
+        "content-length": body.length,
+        connection: "close",
+      });
+      response.write(body);
+    };
+    // Refuse at once, but read on up to the limit. A close with unread data resets the connection,
+    // and a client that is still sending would miss the response.
+    if (Number(message.headers["content-length"]) > this.#bodyBytesMax) refuse();
     readBody(message, this.#bodyBytesMax, (body) => {
-      if (body === undefined) {
-        response.setHeader("connection", "close");
-        return send(response, plainResponse(413, "413 request body too large\n"));
-      }
-      void this.#serve(message, body, response);
+      if (body !== undefined) return void this.#serve(message, body, response);
+      refuse();
+      response.end();
     });
   }
 
   async #serve(message: IncomingMessage, body: Buffer, response: ServerResponse): Promise<void> {
     try {
       const request = this.#requestOf(message, body, response);
-      send(response, request === undefined ? BAD_TARGET : await this.#handler(request));
+      const answer = request === undefined ? BAD_TARGET : await this.#handler(request);
+      if (answer.stream !== undefined || answer.body.length > SMALL_BODY_BYTES) {
+        trackOutput(this.#unread, message.socket, response);
+      }
+      send(response, answer);
     } catch (error) {
       this.#logFailure(message, error);
       if (response.destroyed || response.headersSent) response.destroy();
@@ -87,6 +115,7 @@ export class Http1Server {
       if (answer.hangsUp === true) return void socket.destroy();
       if (answer.status === 101 && answer.stream !== undefined) {
         const { acceptWebSocket } = await import("./websocket.ts");
+        trackOutput(this.#unread, message.socket);
         return acceptWebSocket(upgrade, this.#bodyBytesMax, answer.stream);
       }
       // node:http detaches the socket of an upgrade request, so write the error response directly.
@@ -109,29 +138,58 @@ export class Http1Server {
     body: Buffer,
     response: ServerResponse | undefined,
   ): HttpRequest | undefined {
-    const { socket, url: target = "/" } = message;
-    const url = URL.parse(target, "http://localhost");
-    if (url === null) return undefined;
-    const lateMs = performance.now() + HALF_CLOSED_MS_MAX;
-    return {
-      method: message.method ?? "GET",
-      target,
-      path: url.pathname,
-      query: url.searchParams,
-      headers: joinHeaders(message.headers),
-      body,
-      peer: peerOf(socket),
-      isWebSocket: response === undefined,
-      hasLeft: () => socket.destroyed || (socket.readableEnded && performance.now() >= lateMs),
-      onGone: (run) => {
-        if (response !== undefined) whenGone(socket, response, run);
-      },
-    };
+    const { url: target = "/" } = message;
+    const path = NORMAL_PATH.exec(target)?.[0] ?? urlOf(target)?.pathname;
+    return path === undefined ? undefined : new Http1Request(message, path, body, response);
   }
 
   /** Logs a failed request. Omits the URL's query, which may contain a stored value. */
   #logFailure(message: IncomingMessage, error: unknown): void {
     this.#logger.error("HTTP request failed", { url: message.url?.split("?")[0], error });
+  }
+}
+
+function urlOf(target: string): URL | null {
+  return URL.parse(target, "http://localhost");
+}
+
+class Http1Request implements HttpRequest {
+  readonly method: string;
+  readonly target: string;
+  readonly path: string;
+  readonly headers: HttpRequest["headers"];
+  readonly body: Buffer;
+  readonly peer: PeerInfo;
+  readonly isWebSocket: boolean;
+  readonly hasLeft: () => boolean;
+  readonly onGone: HttpRequest["onGone"];
+  #query: URLSearchParams | undefined;
+
+  constructor(
+    message: IncomingMessage,
+    path: string,
+    body: Buffer,
+    response: ServerResponse | undefined,
+  ) {
+    const { socket } = message;
+    const lateMs = performance.now() + HALF_CLOSED_MS_MAX;
+    this.method = message.method ?? "GET";
+    this.target = message.url ?? "/";
+    this.path = path;
+    this.headers = joinHeaders(message.headers);
+    this.body = body;
+    this.peer = peerOf(socket);
+    this.isWebSocket = response === undefined;
+    this.hasLeft = () => socket.destroyed || (socket.readableEnded && performance.now() >= lateMs);
+    this.onGone = (run) => {
+      if (response !== undefined) whenGone(socket, response, run);
+    };
+  }
+
+  /** Parsed on demand, because the gateway and the v2 API never read it. */
+  get query(): URLSearchParams {
+    const url = this.#query === undefined && this.target.includes("?") ? urlOf(this.target) : null;
+    return (this.#query ??= url?.searchParams ?? new URLSearchParams());
   }
 }
 
@@ -215,6 +273,7 @@ class ChunkedChannel implements HttpChannel {
   }
 }
 
+const TOO_LARGE = plainResponse(413, "413 request body too large\n");
 const BAD_TARGET = plainResponse(400, "400 bad request target\n");
 const NO_WEBSOCKET = plainResponse(400, "400 this path is not served over WebSocket\n");
 

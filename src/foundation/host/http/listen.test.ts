@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { mock, test, type TestContext } from "node:test";
 import { promisify } from "node:util";
-import type { Connection, HttpHandler, LogFields, Logger } from "#io";
+import type { Connection, HttpHandler, LogFields, Logger, UnreadResponse } from "#io";
 import {
   connect,
   ConnectionGate,
@@ -232,6 +232,59 @@ test("listen: a request body above the size limit gets 413 without being buffere
   socket.write(Buffer.alloc(5_000_000));
   assert.match(await readUntil(socket, "too large"), /^HTTP\/1\.1 413 /);
   await once(socket, "close");
+});
+
+test("listen: a declared body size above the limit → 413 before the body is sent", async (t) => {
+  const { urls } = await running(t, {});
+  const socket = connectSocket({ port: portOf(urls[0] as string), host: "127.0.0.1" });
+  socket.write("POST /big HTTP/1.1\r\nHost: a\r\nContent-Length: 100000000\r\n\r\n");
+  assert.match(await readUntil(socket, "too large"), /^HTTP\/1\.1 413 /);
+  socket.destroy();
+});
+
+test("listen: pipelined requests reach the handler in order, with the path and query of their URLs", async (t) => {
+  const targets = [
+    "/a/b-c_d",
+    "/a?q=1+2",
+    "/a/../b?q=%41",
+    "//host/c",
+    "/a#b?q=1",
+    "/a?q=1#b",
+    "/",
+  ];
+  const seen: string[] = [];
+  const http: HttpHandler = (request) => {
+    seen.push(`${request.path} ${request.query.get("q")}`);
+    return echo(request);
+  };
+  const { urls } = await running(t, { http });
+  const socket = connectSocket({ port: portOf(urls[0] as string), host: "127.0.0.1" });
+  const gets = targets.map((target) => `GET ${target} HTTP/1.1\r\nHost: a\r\n\r\n`);
+  socket.write(`PUT /p HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx${gets.join("")}`);
+  await readUntil(socket, "GET / null");
+  socket.destroy();
+  const parsed = ["/p", ...targets].map((target) => new URL(target, "http://a"));
+  assert.deepEqual(
+    seen,
+    parsed.map((url) => `${url.pathname} ${url.searchParams.get("q")}`),
+  );
+});
+
+test("listen: unread responses, also pipelined ones, are counted and can be dropped", async (t) => {
+  const body = Buffer.alloc(32 * 1024 * 1024);
+  const unread = new Set<UnreadResponse>();
+  const http: HttpHandler = () => Promise.resolve({ status: 200, headers: {}, body });
+  const { urls } = await running(t, { http, unread });
+  const socket = connectSocket({ port: portOf(urls[0] as string), host: "127.0.0.1" });
+  socket.on("error", () => {});
+  socket.write("GET /a HTTP/1.1\r\nHost: a\r\n\r\n".repeat(2));
+  await once(socket, "readable");
+  const [held, ...others] = unread;
+  assert.ok(held !== undefined && others.length === 0);
+  assert.ok(held.heldBytes > 1.5 * body.length, `${held.heldBytes} bytes`);
+  held.destroy();
+  await once(socket.resume(), "close");
+  assert.equal(unread.size, 0);
 });
 
 test("listen: no complete header in time → closed (FR-12)", async (t) => {

@@ -6,7 +6,14 @@
  */
 import { rmSync } from "node:fs";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
-import type { Connection, HttpHandler, HttpStreamHandler, Listener, Logger } from "#io";
+import type {
+  Connection,
+  HttpHandler,
+  HttpStreamHandler,
+  Listener,
+  Logger,
+  UnreadResponse,
+} from "#io";
 import type { ClientCertificates } from "../credentials/client-certificates.ts";
 import { type ConnectionGate } from "../net/connection-gate.ts";
 import { failureOf, HostError } from "../system/host-error.ts";
@@ -58,6 +65,8 @@ export interface ListenOptions {
   readonly http?: HttpHandler;
   /** Largest request body that `http` is given. */
   readonly httpBodyBytesMax?: number;
+  /** Gets the HTTP/1.1 connections that have been sent a large or streamed response. */
+  readonly unread?: Set<UnreadResponse>;
   /** For peer URLs: an HTTP/1.1 handler with streamed bodies, used instead of `http`. */
   readonly streams?: HttpStreamHandler;
   readonly gate: ConnectionGate;
@@ -128,13 +137,18 @@ class Acceptor {
 
   constructor(options: ListenOptions) {
     this.#options = options;
-    const { http, streams, logger, httpBodyBytesMax: bodyBytesMax } = options;
+    const { http, streams, logger, unread, httpBodyBytesMax: bodyBytesMax } = options;
     const headersTimeoutMs = options.headersTimeoutMs ?? HEADERS_TIMEOUT_MS;
     const isCrowded = (): boolean => options.gate.openCount > options.gate.connectionsMax / 2;
     if (streams)
       this.#http1 = new HttpStreamServer(streams, { headersTimeoutMs, logger, isCrowded }).server;
     else if (http)
-      this.#http1 = new Http1Server(http, { headersTimeoutMs, bodyBytesMax, logger }).server;
+      this.#http1 = new Http1Server(http, {
+        headersTimeoutMs,
+        bodyBytesMax,
+        logger,
+        unread,
+      }).server;
   }
 
   async bind(binding: Binding): Promise<Listener[]> {

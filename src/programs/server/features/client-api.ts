@@ -66,6 +66,7 @@ export function serveClientApi(
   const handle = clientHttpHandler(config, {
     ...routes,
     onCallEnded: calls.observe,
+    unread: ports.unread,
     monitoring: withFleet(monitoring.handler),
   });
   const hold = parts.add(holdClients(() => extension?.reasonToHold(member), logger));
@@ -138,7 +139,7 @@ function startGrpc(
       ...requestMetrics(rpc),
       ...calls.metrics(),
       ...applies.metrics(),
-      ...memoryMetrics(member, shedWhenShort(grpc, member.memory, logger)),
+      ...memoryMetrics(member, shedWhenShort(grpc, ports.unread, member.memory, logger)),
     ],
   };
 }

@@ -3,7 +3,7 @@
  * conflict is reported before the member opens its data. Connections are held until the member
  * serves. Health endpoints respond as soon as the member exists, even without a leader.
  */
-import type { Connection, HttpHandler } from "#io";
+import type { Connection, HttpHandler, HttpRequest, HttpResponse } from "#io";
 
 /**
  * The most connections that are held open while the member starts. Further ones are closed, and
@@ -29,6 +29,8 @@ export class ClientListener {
   #held: Held[] = [];
   #serve: ((connection: Connection) => void) | undefined;
   readonly #handler = Promise.withResolvers<HttpHandler>();
+  /** Set once no request needs to wait. */
+  #openHandler: HttpHandler | undefined;
   readonly #opened = Promise.withResolvers<void>();
 
   /** Accepts the HTTP/2 connections from `listen`. */
@@ -52,12 +54,15 @@ export class ClientListener {
   };
 
   /** The listeners' handler for plain HTTP requests, which wait until the member exists. */
-  readonly http: HttpHandler = async (request) => {
+  readonly http: HttpHandler = (request) => this.#openHandler?.(request) ?? this.#wait(request);
+
+  async #wait(request: HttpRequest): Promise<HttpResponse> {
     const handler = await this.#handler.promise;
     const [, page = ""] = request.path.split("/", 2);
     if (!EARLY_PAGES.has(page)) await this.#opened.promise;
+    if (this.#serve !== undefined) this.#openHandler = handler;
     return handler(request);
-  };
+  }
 
   /** Starts to serve the paths that need no leader, such as /health and /metrics. */
   answer(handler: HttpHandler): void {

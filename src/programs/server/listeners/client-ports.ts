@@ -16,7 +16,7 @@ import {
   type TlsMaterial,
 } from "#host";
 import type { ClusterSecret } from "#host/pki";
-import type { Connection, HttpHandler, HttpResponse, Listener, Logger } from "#io";
+import type { Connection, HttpHandler, HttpResponse, Listener, Logger, UnreadResponse } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { ClientListener } from "./client-listener.ts";
 import { admissionOf, type ClientMemories, clientMemoriesOf } from "./client-memory.ts";
@@ -33,6 +33,8 @@ export interface ClientPorts {
   readonly metricsListener: ClientListener;
   readonly gate: ConnectionGate;
   readonly memories: ClientMemories;
+  /** What HTTP/1.1 connections and the JSON gateway hold for clients that read slowly. */
+  readonly unread: Set<UnreadResponse>;
   /** The client listen URLs, with port 0 replaced by the bound port. */
   readonly clientUrls: readonly string[];
   readonly metricsUrls: readonly string[];
@@ -74,15 +76,14 @@ export async function bindClientPorts(
   const metricsListener = new ClientListener();
   const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = config;
   const listeners: Listener[] = [];
+  const unread = new Set<UnreadResponse>();
   const bind = async (
     urls: readonly string[],
     handlers: Partial<Pick<ListenOptions, "onConnection" | "http" | "gate" | "transition">>,
   ): Promise<string[]> => {
     const bound = await listen({
       httpBodyBytesMax: httpBodyBytesMax(config),
-      urls,
-      gate,
-      logger,
+      ...{ urls, gate, logger, unread },
       reusePort: config.flags["socket-reuse-port"],
       prefersHttp1,
       transition,
@@ -119,7 +120,7 @@ export async function bindClientPorts(
       transition: next && { secret: next.listening },
     });
     const served = { clientListener, metricsListener, clientUrls, metricsUrls, tls, nextTls };
-    return { ...served, gate, memories, certificates, oldClients, stopAccepting, close };
+    return { ...served, gate, memories, unread, certificates, oldClients, stopAccepting, close };
   } catch (error) {
     await close();
     throw error;

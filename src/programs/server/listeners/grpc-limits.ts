@@ -1,7 +1,7 @@
 /** Limits the gRPC server's connections by the flags and by the memory limit. */
 import { GRPC_OVERHEAD_BYTES, withinBudget } from "#base";
 import { GRPC_LIMITS_DEFAULT, type GrpcServer } from "#grpc";
-import type { Logger } from "#io";
+import type { Logger, UnreadResponse } from "#io";
 import type { MemberMemory } from "#member";
 import type { ServerConfig } from "../config/config.ts";
 import { httpBodyBytesMax } from "./http-routes.ts";
@@ -31,13 +31,14 @@ export function grpcLimitsOf(config: ServerConfig): typeof GRPC_LIMITS_DEFAULT {
  */
 export function shedWhenShort(
   grpc: Pick<GrpcServer, "shed">,
+  unread: Iterable<UnreadResponse>,
   memory: MemberMemory | undefined,
   logger: Logger,
 ): () => number {
   let count = 0;
   if (memory === undefined) return () => count;
   memory.onShort = (wantedBytes) => {
-    const closed = grpc.shed(wantedBytes, memory.budgets.connectionsKept);
+    const closed = grpc.shed(wantedBytes, memory.budgets.connectionsKept, unread);
     const [largest] = closed;
     if (largest === undefined) return false;
     count += closed.length;

@@ -4,7 +4,7 @@ import { GRPC_OVERHEAD_BYTES } from "#base";
 import { JsonGateway, withAccessControl } from "#gateway";
 import type { MethodStats } from "#grpc";
 import { systemClock, systemTimers } from "#host";
-import type { HttpHandler } from "#io";
+import type { HttpHandler, UnreadResponse } from "#io";
 import type { ServedMethods } from "#rpc";
 import type { Scheduler } from "#scheduler";
 import type { V2Api } from "#v2http";
@@ -15,6 +15,7 @@ export interface HttpRoutes {
   readonly stats: ReadonlyMap<string, MethodStats>;
   readonly onCallEnded: (method: MethodStats, code: number, tookMs: number) => void;
   readonly scheduler: Scheduler;
+  readonly unread: Set<UnreadResponse>;
   readonly isAuthEnabled: () => boolean;
   readonly v2: Pick<V2Api, "handle"> | undefined;
   readonly audit?: Audit | undefined;
@@ -32,6 +33,7 @@ export function clientHttpHandler(config: ServerConfig, routes: HttpRoutes): Htt
         clock: systemClock,
         timers: systemTimers,
         scheduler: routes.scheduler,
+        unread: routes.unread,
         messageBytesMax: flags["max-request-bytes"] + GRPC_OVERHEAD_BYTES,
         minorVersion: config.minorVersion,
         // Whether the gateway must refuse client certificates that have a common name. This is off
