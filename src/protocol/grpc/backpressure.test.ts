@@ -12,7 +12,7 @@ import {
   uint32,
 } from "#fakes";
 import { echo, World } from "../../../test/support/fixtures/grpc.ts";
-import { GRPC_LIMITS_DEFAULT, TURN_READ_BYTES } from "./limits.ts";
+import { GRPC_LIMITS_DEFAULT, TURN_KEPT_MESSAGES, TURN_READ_BYTES } from "./limits.ts";
 import { BufferBudget } from "./message-reader.ts";
 import type { Method, ServerStream } from "./types.ts";
 
@@ -324,13 +324,13 @@ function backlogged(side: "server" | "client", count: number) {
   else server.end();
   world.settle();
   const expected = [...Array.from({ length: count }, (_, number) => number), -1];
-  return { receiver, received, expected };
+  return { world, receiver, received, expected };
 }
 
 for (const side of ["server", "client"] as const) {
   // Regression: each resume buffered all remaining messages again.
   test(`paused call: a ${side} takes a backlog one message at a time → none is buffered again`, (t) => {
-    const { receiver, received, expected } = backlogged(side, 2_000);
+    const { world, receiver, received, expected } = backlogged(side, 2_000);
     receiver.onMessage = (message) => {
       received.push(message.readUInt32BE(0));
       receiver.pauseMessages();
@@ -338,19 +338,43 @@ for (const side of ["server", "client"] as const) {
     const take = t.mock.method(BufferBudget.prototype, "take");
     while (received.at(-1) !== -1) {
       receiver.resumeMessages();
+      world.time.turn();
       assert.equal(take.mock.callCount(), 0);
     }
     assert.deepEqual(received, expected);
   });
 
   test(`paused call: a ${side} pauses and resumes within each of 50 000 messages → all arrive in order`, () => {
-    const { receiver, received, expected } = backlogged(side, 50_000);
+    const { world, receiver, received, expected } = backlogged(side, 50_000);
     receiver.onMessage = (message) => {
       receiver.pauseMessages();
       receiver.resumeMessages();
       received.push(message.readUInt32BE(0));
     };
     receiver.resumeMessages();
+    for (let left = expected.length; left > 0; left -= TURN_KEPT_MESSAGES) world.time.turn();
     assert.deepEqual(received, expected);
   });
 }
+
+test("GrpcServer: a resumed call with many kept messages lets other work run in between, and keeps their order", () => {
+  const received: number[] = [];
+  let server: ServerStream | undefined;
+  const handle = (call: ServerStream): void => {
+    server = call;
+    call.onMessage = (message) => void received.push(message.readUInt32BE(0));
+    call.onHalfClose = () => void received.push(-1);
+    call.pauseMessages();
+  };
+  const world = new World({ "/a.Echo/Chat": { kind: "stream", handle } });
+  const call = world.client().stream("/a.Echo/Chat");
+  const sent = Array.from({ length: 3 * TURN_KEPT_MESSAGES + 1 }, (_, number) => number);
+  for (const number of sent.slice(0, -1)) call.send(uint32(number));
+  world.settle();
+  server?.resumeMessages();
+  assert.equal(received.length, TURN_KEPT_MESSAGES);
+  call.send(uint32(sent.length - 1));
+  call.halfClose();
+  for (let turns = 0; turns < 4; turns += 1) world.settle();
+  assert.deepEqual(received, [...sent, -1]);
+});

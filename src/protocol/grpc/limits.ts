@@ -68,6 +68,8 @@ export const STATUS_MESSAGE_BYTES_MAX = 8 * 1024;
  */
 export const TURN_READ_BYTES = 128 * 1024;
 export const TURN_WRITE_BYTES = 128 * 1024;
+/** How many of the messages that a paused call has kept are handled before others are served. */
+export const TURN_KEPT_MESSAGES = 1_024;
 /** How often a client checks deadlines, keepalive and flood counters. */
 export const TICK_MS = 50;
 /**

@@ -12,10 +12,10 @@ import {
   PreparedHeaders,
   type Stream,
 } from "#http2";
-import type { CallMeter, CallTrace, Clock, PeerInfo } from "#io";
+import type { CallMeter, CallTrace, Clock, PeerInfo, Timers } from "#io";
 import type { Exchange } from "./exchange.ts";
 import { Inbox } from "./inbox.ts";
-import { type GrpcLimits, MESSAGE_PREFIX_BYTES } from "./limits.ts";
+import { type GrpcLimits, MESSAGE_PREFIX_BYTES, TURN_KEPT_MESSAGES } from "./limits.ts";
 import type { HeldStreams } from "./held-streams.ts";
 import { type BufferBudget, type Gunzip, MessageReader } from "./message-reader.ts";
 import type { MethodEntry, RequestHead } from "./request-head.ts";
@@ -35,6 +35,7 @@ export interface CallHost extends CallConnection {
   /** The trailers of a successful call: `grpc-status 0`. */
   readonly okTrailers: PreparedHeaders;
   readonly clock: Clock;
+  readonly timers: Pick<Timers, "soon">;
   readonly gunzip: Gunzip | undefined;
   readonly onCallEnded: CallEnded | undefined;
 }
@@ -73,7 +74,11 @@ export class Call implements Exchange, ServerStream {
    */
   #hasRequest = false;
   #inbox: Inbox | undefined = undefined;
+  /** How many messages the inbox has delivered. */
+  #keptMessages = 0;
   #isPaused = false;
+  /** Whether the rest of the inbox waits for the next iteration of the event loop. */
+  #isYielding = false;
   #isHalfCloseHeld = false;
   #hasHeaders = false;
   #releases: (() => void)[] | undefined = undefined;
@@ -361,7 +366,7 @@ export class Call implements Exchange, ServerStream {
     } else if (kind === "server_stream") {
       this.#hasRequest = true;
       this.#dispatch(message);
-    } else if (this.#isPaused) {
+    } else if (this.#holdsMessages) {
       this.#inbox ??= new Inbox(this.#host.budget);
       if (!this.#inbox.keep(message)) this.fail(Code.RESOURCE_EXHAUSTED, OVER_BUDGET);
     } else {
@@ -387,7 +392,7 @@ export class Call implements Exchange, ServerStream {
       else this.#dispatch(request);
     } else if (this.#entry.method.kind === "server_stream") {
       if (!this.#hasRequest) this.fail(Code.INTERNAL, NO_REQUEST);
-    } else if (this.#isPaused) {
+    } else if (this.#holdsMessages) {
       this.#isHalfCloseHeld = true;
     } else {
       this.onHalfClose?.();
@@ -402,15 +407,34 @@ export class Call implements Exchange, ServerStream {
   resumeMessages(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
+    this.#drainInbox();
+  }
+
+  get #holdsMessages(): boolean {
+    return this.#isPaused || this.#isYielding;
+  }
+
+  #drainInbox(): void {
     const isDrained = this.#inbox?.drain(
-      () => this.#isPaused,
-      (message) => this.onMessage?.(message),
+      () => this.#holdsMessages,
+      (message) => {
+        if (++this.#keptMessages % TURN_KEPT_MESSAGES === 0) this.#yield();
+        this.onMessage?.(message);
+      },
     );
     if (isDrained === false || this.isOver) return;
     this.#host.http2.resumeStream(this.#stream);
     if (!this.#isHalfCloseHeld) return;
     this.#isHalfCloseHeld = false;
     this.onHalfClose?.();
+  }
+
+  #yield(): void {
+    this.#isYielding = true;
+    this.#host.timers.soon(() => {
+      this.#isYielding = false;
+      this.#drainInbox();
+    });
   }
 
   streamReset(): void {

@@ -29,6 +29,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   readonly responseHeaders = newResponseHeaders();
   readonly okTrailers = new PreparedHeaders(["grpc-status", "0"]);
   readonly clock: Clock;
+  readonly timers: CallHost["timers"];
   readonly gunzip: Gunzip | undefined;
   readonly onCallEnded: CallEnded | undefined;
   readonly readyMs: number;
@@ -64,6 +65,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
     this.limits = shared.limits;
     this.budget = new BufferBudget(shared.limits.bufferedBytesMax);
     this.clock = options.clock;
+    this.timers = options.timers;
     this.gunzip = options.gunzip;
     this.onCallEnded = options.onCallEnded;
     this.#registry = shared.registry;
