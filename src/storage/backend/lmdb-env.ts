@@ -159,7 +159,7 @@ export interface FastDatabase {
 }
 
 /** The root of table `key` as a read transaction sees it. Throws DamagedPages. */
-export function keyTableRoot({ root }: Environment, transaction: object): TableRoot {
+export function keyTableRoot({ root }: Environment, transaction?: object): TableRoot {
   // LMDB's main table maps each table's name to its tree. lmdb-js ends the names with NUL.
   const found = (root as FastDatabase).getBinaryFast(Buffer.from("key\0"), { transaction });
   if (found?.length !== TREE_BYTES) fail('table "key" is missing');

@@ -4,6 +4,8 @@ import type { Decompressor } from "./compressed-record.ts";
 import { verifiedValue } from "./lmdb-rows.ts";
 import { PageScan } from "./page-scan.ts";
 import type { TableRoot } from "./page-tree.ts";
+import { keyAfter } from "./scan.ts";
+import type { PackedRows } from "./types.ts";
 
 /** The size limits of a slice, which the main thread processes without yielding. */
 const SLICE = { bytes: 1024 * 1024, rows: 2048 };
@@ -31,6 +33,26 @@ export interface PackedSlice {
   readonly ends: Uint32Array;
   /** Whether no record of the range follows. */
   readonly isLast: boolean;
+}
+
+/** Yields the slices of one pass, and asks for each while the caller works on the one before. */
+export async function* packedPass(
+  pack: (job: PackJob) => Promise<PackedSlice | undefined>,
+  { pass, root, lo, hi }: Pick<PackJob, "pass" | "root"> & Record<"lo" | "hi", Buffer>,
+  isStopped = (): boolean => false,
+): AsyncGenerator<PackedRows, void, void> {
+  const job = { kind: "pack", pass, root, hi: hi.latin1Slice() } as const;
+  let slice = await pack({ ...job, lo: lo.latin1Slice(), memory: undefined });
+  let memory: ArrayBuffer | undefined;
+  while (slice !== undefined && !isStopped()) {
+    const { ends } = slice;
+    const bytes = Buffer.from(slice.memory);
+    const nextKey = keyAfter(bytes.subarray(ends.at(-3) ?? 0, ends.at(-2)));
+    const next = slice.isLast ? undefined : pack({ ...job, lo: nextKey.latin1Slice(), memory });
+    yield { bytes, ends, nextKey };
+    memory = slice.memory;
+    slice = await next;
+  }
 }
 
 export class RowPacker {

@@ -11,11 +11,10 @@ import { type Wait, withinBudget } from "#base";
 import type { ThreadMonitor } from "#thread";
 import type { Decompressor } from "./compressed-record.ts";
 import { unlessUnreadable } from "./errors.ts";
-import { type PackedSlice, type PackJob, RowPacker } from "./packed-rows.ts";
+import { type PackedSlice, type PackJob, packedPass, RowPacker } from "./packed-rows.ts";
 import type { TableRoot } from "./page-tree.ts";
 import { PrefetchLane } from "./prefetch-lane.ts";
 import { RecordPages } from "./record-pages.ts";
-import { keyAfter } from "./scan.ts";
 import type { PackedRows } from "./types.ts";
 
 /**
@@ -138,7 +137,7 @@ export class Prefetcher {
    * Implements `ReadView.packedRecords`. For a large or cold store, a prefetch thread reads the next
    * slice of records while the caller works on the current one.
    */
-  async *packed(
+  packed(
     root: TableRoot,
     decompressor: Decompressor | undefined,
     { lo, hi }: { readonly lo: Buffer; readonly hi: Buffer },
@@ -147,18 +146,7 @@ export class Prefetcher {
       ? (job: PackJob) => this.#long.pack(job)
       : this.#packerHere(decompressor);
     this.#passes += 1;
-    const job = { kind: "pack", pass: this.#passes, root, hi: hi.latin1Slice() } as const;
-    let slice = await pack({ ...job, lo: lo.latin1Slice(), memory: undefined });
-    let memory: ArrayBuffer | undefined;
-    while (slice !== undefined && !this.#isStopped) {
-      const { ends } = slice;
-      const bytes = Buffer.from(slice.memory);
-      const nextKey = keyAfter(bytes.subarray(ends.at(-3) ?? 0, ends.at(-2)));
-      const next = slice.isLast ? undefined : pack({ ...job, lo: nextKey.latin1Slice(), memory });
-      yield { bytes, ends, nextKey };
-      memory = slice.memory;
-      slice = await next;
-    }
+    return packedPass(pack, { pass: this.#passes, root, lo, hi }, () => this.#isStopped);
   }
 
   #packerHere(decompressor: Decompressor | undefined) {

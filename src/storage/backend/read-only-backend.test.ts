@@ -6,6 +6,7 @@ import { test, type TestContext } from "node:test";
 import { BackendFailed, CorruptRecord } from "./errors.ts";
 import { openLmdbBackend } from "./lmdb-backend.ts";
 import { newestSequence, openStoreReadOnly, storeFileOf } from "./read-only-backend.ts";
+import { scanRecords } from "./scan.ts";
 
 async function filled(t: TestContext): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-ro-"));
@@ -31,6 +32,15 @@ test("openStoreReadOnly: reads the store, rejects writes and leaves the file unc
     rows.map(({ key }) => key.toString()),
     ["key 150", "key 151", "key 152", "key 153", "key 154"],
   );
+  const packed = backend
+    .openReadView()
+    .packedRecords?.(Buffer.from("key 150"), Buffer.from("key 152"));
+  assert.deepEqual(
+    await Array.fromAsync(packed ?? [], ({ bytes, ends }) =>
+      bytes.toString("utf8", 0, ends.at(-1)),
+    ),
+    ["key 150a value, number 150key 151a value, number 151"],
+  );
   assert.equal(backend.get("key", Buffer.from("key 399"))?.toString(), "a value, number 399");
   assert.equal(backend.get("lease", Buffer.from("key 399")), undefined);
   assert.throws(() => backend.put("key", Buffer.from("k"), Buffer.from("v")), /read-only store/);
@@ -49,6 +59,8 @@ test("openStoreReadOnly: reports a flipped byte on read, and rejects a missing o
   const backend = await openStoreReadOnly(directory);
   const all = (): unknown => backend.scan("key", Buffer.alloc(0), undefined, 1e6);
   assert.throws(all, (error) => error instanceof CorruptRecord && error.message.includes(path));
+  const slices = scanRecords(backend.openReadView(), { pause: () => Promise.resolve() });
+  await assert.rejects(Array.fromAsync(slices), CorruptRecord);
   await backend.close();
   writeFileSync(path, "no store at all".repeat(1000));
   await assert.rejects(openStoreReadOnly(directory), BackendFailed);

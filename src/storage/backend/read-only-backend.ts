@@ -2,21 +2,34 @@
  * Read-only access to a store. There is no writer and no cleanup of leftover files, and any
  * write fails an assertion. Nothing else may write to the store meanwhile.
  */
-import { readdirSync } from "node:fs";
+import { closeSync, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { getSystemErrorName } from "node:util";
 import { assert, errorText } from "#base";
 import { verifyEnvironment } from "./commit-record.ts";
 import { closeStoreEnvironment, decompressorOf, openStoreEnvironment } from "./dictionaries.ts";
-import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
-import { type BinaryDatabase, type Environment, environmentSize } from "./lmdb-env.ts";
+import {
+  backendError,
+  BackendFailed,
+  CorruptRecord,
+  DamagedTable,
+  unlessUnreadable,
+} from "./errors.ts";
+import {
+  type BinaryDatabase,
+  type Environment,
+  environmentSize,
+  keyTableRoot,
+} from "./lmdb-env.ts";
 import { readApplied, readRecord, recordSize, rowsOf } from "./lmdb-rows.ts";
 import { mergeRows } from "./merge.ts";
+import { type PackJob, packedPass, RowPacker } from "./packed-rows.ts";
 import { checkFile, type PageCheck } from "./page-check.ts";
 import type {
   AppliedPoint,
   Backend,
   Compression,
+  PackedRows,
   ReadView,
   Row,
   Table,
@@ -168,8 +181,21 @@ class ReadOnlyBackend implements Backend {
       applied: this.applied,
       get: (table, key) => this.get(table, key),
       scan: (table, lo, hi, limit, bytesMax) => this.scan(table, lo, hi, limit, bytesMax),
+      packedRecords: (lo, hi) => this.#packedRecords(lo, hi),
       close: () => {},
     };
+  }
+
+  async *#packedRecords(lo: Buffer, hi: Buffer): AsyncGenerator<PackedRows, void, void> {
+    const root = this.#read("key", () => keyTableRoot(this.#environment));
+    const descriptor = openSync(this.#path, "r");
+    try {
+      const packer = new RowPacker(descriptor, decompressorOf(this.#environment));
+      const pack = (job: PackJob) => Promise.resolve(unlessUnreadable(() => packer.pack(job)));
+      yield* packedPass(pack, { pass: 0, root, lo, hi });
+    } finally {
+      closeSync(descriptor);
+    }
   }
 
   defragment(): Promise<void> {
