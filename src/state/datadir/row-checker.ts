@@ -12,7 +12,7 @@ import {
 } from "#backend";
 import { unlessMalformed } from "#base";
 import type { BucketRow } from "#snapshot";
-import { decodeLeaseRecord, keyValueKey } from "#wire";
+import { decodeLeaseRecord, keyValueVersion } from "#wire";
 import { SnapshotRefused } from "./errors.ts";
 
 const UNDERSCORE = 0x5f;
@@ -67,7 +67,8 @@ function checkRevision(checker: RowChecker, key: Buffer, value: Buffer): void {
   if (isTombstone && (key[REVISION_BYTES] !== TOMBSTONE || !isRevision(key.subarray(0, 17)))) {
     checker.refuse("key", key, "invalid revision");
   }
-  if (unlessMalformed(() => keyValueKey(value)) === undefined) {
+  // Reading one field checks the form of all.
+  if (unlessMalformed(() => keyValueVersion(value)) === undefined) {
     checker.refuse("key", key, "invalid key-value record");
   }
 }
