@@ -2,13 +2,11 @@
  * Walks a subtree of v2 keys. It yields periodically, so that a large tree does not block the event
  * loop, and it does not recurse, so that a deep tree cannot overflow the stack.
  */
-import type { Sliced, WorkBudget } from "#base";
+import { mergeSort, type Sliced, type WorkBudget } from "#base";
 import type { V2Entry } from "./tree.ts";
 
 /** The cost of visiting a node, relative to deleting a node. */
 const VISIT_UNITS = 1 / 8;
-/** Names that are sorted in one step. */
-const RUN_LENGTH = 512;
 
 export interface WalkOptions {
   /** How many levels below the starting entry are visited. */
@@ -56,31 +54,9 @@ export function currentChildren({ children }: V2Entry): V2Entry[] {
   return children === undefined ? [] : Array.from(children.values());
 }
 
-/** Sorts entries by name. Uses a merge sort, so that it can yield between steps. */
 function* sortByName(entries: readonly V2Entry[], budget: WorkBudget): Sliced<V2Entry[]> {
-  let runs: V2Entry[][] = [];
-  for (let at = 0; at < entries.length; at += RUN_LENGTH) {
-    const run = entries.slice(at, at + RUN_LENGTH).sort((a, b) => (a.name < b.name ? -1 : 1));
-    runs.push(run);
-    if (budget.spend(run.length / 2)) yield;
-  }
-  while (runs.length > 1) {
-    const merged: V2Entry[][] = [];
-    for (let at = 0; at < runs.length; at += 2) {
-      merged.push(yield* merge(runs[at] as V2Entry[], runs[at + 1] ?? [], budget));
-    }
-    runs = merged;
-  }
-  return runs[0] ?? [];
-}
-
-function* merge(left: V2Entry[], right: V2Entry[], budget: WorkBudget): Sliced<V2Entry[]> {
-  const merged: V2Entry[] = [];
-  let [l, r] = [0, 0];
-  while (l < left.length && r < right.length) {
-    const isLeft = (left[l] as V2Entry).name < (right[r] as V2Entry).name;
-    merged.push((isLeft ? left[l++] : right[r++]) as V2Entry);
-    if (budget.spend(VISIT_UNITS)) yield;
-  }
-  return merged.concat(left.slice(l), right.slice(r));
+  const order = new Int32Array(entries.length).map((_, at) => at);
+  const nameAt = (at: number): string => (entries[at] as V2Entry).name;
+  yield* mergeSort(order, (a, b) => nameAt(a) < nameAt(b), budget);
+  return entries.map((_, at) => entries[order[at] as number] as V2Entry);
 }
