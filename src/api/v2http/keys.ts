@@ -263,7 +263,8 @@ export class KeysApi {
     const hub = this.#hub;
     const { index } = this.#store;
     this.#stats.watchRequests += 1;
-    const response = new WaitResponse(stream, () => {
+    const later: Later = (run) => this.#options.member.scheduler.later(requester, run);
+    const response = new WaitResponse(stream, later, () => {
       hub.remove(watcher);
       holding?.close();
     });

@@ -12,15 +12,18 @@ const BACKLOG_MAX = 1_000;
 export class WaitResponse {
   readonly #isStream: boolean;
   readonly #onGone: () => void;
+  readonly #later: (run: () => void) => void;
   readonly #backlog: TimedEvent[] = [];
   #channel: HttpChannel | undefined;
   #hasCapacity = true;
   #isEnding = false;
 
   /**
-   * `onGone` is called when the response has ended or the client has left. It may be called twice.
+   * `later` runs work in the client's next turn. `onGone` is called when the response has ended or
+   * the client has left. It may be called twice.
    */
-  constructor(isStream: boolean, onGone: () => void) {
+  constructor(isStream: boolean, later: (run: () => void) => void, onGone: () => void) {
+    this.#later = later;
     this.#isStream = isStream;
     this.#onGone = onGone;
   }
@@ -39,7 +42,10 @@ export class WaitResponse {
   deliver(event: TimedEvent): boolean {
     this.#backlog.push(event);
     this.#isEnding = !this.#isStream || this.#backlog.length > BACKLOG_MAX;
-    this.#flush();
+    // One event may have thousands of watchers, which must not all be written while it is applied.
+    // A burst is written at once, or it would overflow the backlog of a client that keeps up.
+    if (this.#backlog.length > BACKLOG_MAX / 2) this.#flush();
+    else if (this.#backlog.length === 1) this.#later(() => this.#flush());
     return !this.#isEnding;
   }
 
@@ -56,6 +62,7 @@ export class WaitResponse {
       this.#hasCapacity = channel.write(eventJson(event, atMs));
     }
     if (!this.#isEnding || this.#backlog.length > 0) return;
+    this.#channel = undefined;
     channel.end();
     this.#onGone();
   }
