@@ -131,9 +131,8 @@ function writeField(type: MessageType, field: JsonField, value: unknown): void {
       if (typeof value !== "string" || !value.isWellFormed()) throw invalid(field, "a string");
       return writer.utf8(value);
     case "bytes": {
-      const bytes = typeof value === "string" ? decodeBase64(value) : undefined;
-      if (bytes === undefined) throw invalid(field, "a base64 string");
-      return writer.bytes(bytes);
+      if (typeof value === "string" && writeBase64(value)) return;
+      throw invalid(field, "a base64 string");
     }
     default: {
       const integer = integerOf(value);
@@ -154,16 +153,20 @@ function integerOf(value: unknown): bigint | undefined {
 }
 
 /**
- * Decodes standard or URL-safe base64, padded or not. Returns undefined for invalid characters,
- * which Buffer.from would silently skip.
+ * Writes the bytes of standard or URL-safe base64, padded or not, after their length. Returns false
+ * for invalid characters, which Buffer would silently skip.
  */
-function decodeBase64(given: string): Buffer | undefined {
+function writeBase64(given: string): boolean {
   // Line breaks are allowed, because the `base64` command wraps its output at 76 columns.
   const text = given.includes("\n") ? given.replace(/[\r\n]/g, "") : given;
-  if (!STANDARD_BASE64.test(text) && !URL_BASE64.test(text)) return undefined;
+  if (!STANDARD_BASE64.test(text) && !URL_BASE64.test(text)) return false;
   const rest = text.length % 4;
-  if (rest === 1 || (rest !== 0 && text.endsWith("="))) return undefined;
-  return Buffer.from(text, "base64");
+  if (rest === 1 || (rest !== 0 && text.endsWith("="))) return false;
+  const length = Buffer.byteLength(text, "base64");
+  writer.uint(length);
+  writer.ensure(length);
+  writer.length += writer.buffer.write(text, writer.length, length, "base64");
+  return true;
 }
 
 function oneOf({ values }: JsonField): string {
