@@ -50,6 +50,7 @@ const BY_TEXT: readonly (readonly [string, Meaning])[] = [
 
   // This error has code UNAVAILABLE in etcd 3.4 and 3.5, and FAILED_PRECONDITION in later releases.
   [errors.NotSupportedForLearner.message, refused("failover")],
+  [errors.MemberQuarantined.message, refused("failover")],
   // etcd sends these as UNKNOWN, while the leader changes.
   ["raft proposal dropped", refused("failover")],
   [errors.NotPrimaryLessor.message, refused("failover")],
