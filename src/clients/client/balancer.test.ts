@@ -286,3 +286,39 @@ test("endpoints: of two clusters → calls fail until the connected ones agree",
   await put();
   world.client.close();
 });
+
+test("endpoints: one of three turns into another cluster → the client stays with the other two", async () => {
+  const world = new World(3);
+  for (const server of world.servers) server.behavior = () => headerAnswer(10, 0xan);
+  await world.connectAll();
+  const put = () =>
+    world.end(world.client.kv.put("k", "v")).then(({ header }) => header.clusterId, String);
+  for (let count = 0; count < 3; count += 1) assert.equal(await put(), 0xan);
+  world.server(1).behavior = () => headerAnswer(10, 0xbn);
+  const outcomes = [];
+  for (let count = 0; count < 12; count += 1) outcomes.push(await put());
+  const others = outcomes.filter((outcome) => outcome !== 0xan);
+  assert.equal(others.length, 1, "only the put that revealed the other cluster fails");
+  assert.match(others[0], /different clusters/);
+  world.client.close();
+});
+
+test("endpoints: the other cluster's member is fenced → calls work again, and a put that it refuses is sent elsewhere", async () => {
+  const world = new World(2);
+  for (const [at, server] of world.servers.entries()) {
+    server.behavior = () => headerAnswer(10, BigInt(at + 1));
+  }
+  await world.connectAll();
+  const put = () => world.end(world.client.kv.put("k", "v"));
+  await put();
+  await assert.rejects(put(), /different clusters/);
+  await world.settle();
+  world.server(1).behavior = (path) =>
+    path.endsWith("Status") ? headerAnswer(10, 2n) : errors.MemberQuarantined;
+  await assert.rejects(put(), /different clusters/);
+  for (let count = 0; count < 6; count += 1) {
+    await world.pass(2_000);
+    assert.equal((await put()).header.clusterId, 1n);
+  }
+  world.client.close();
+});

@@ -129,7 +129,7 @@ export class Balancer implements LinkEvents {
     const nowMs = this.#clock.monotonicMs();
     const { hasFarEndpoint, mayHaveFarEndpoint } = this.#proximity;
     if (prefersNearest && (isStream ? mayHaveFarEndpoint : hasFarEndpoint)) {
-      const nearest = this.#proximity.nearest(nowMs);
+      const nearest = this.#proximity.nearest(nowMs).filter((one) => !this.clusters.isStray(one));
       this.#nearTurn += 1;
       if (nearest.length > 0) return nearest[this.#nearTurn % nearest.length];
     }
@@ -138,7 +138,7 @@ export class Balancer implements LinkEvents {
     for (let step = 0; step < count; step += 1) {
       const at = (this.#nextIndex + step) % count;
       const link = this.#links[at] as Link;
-      if (link.client === undefined) continue;
+      if (link.client === undefined || this.clusters.isStray(link)) continue;
       if (!link.isSuspect(nowMs)) {
         this.#nextIndex = at + 1;
         return link;
