@@ -5,9 +5,11 @@ import { DEFAULT_APPLY_SETTINGS, startReadTxn, startSelection } from "#apply";
 import type { ByteWriter } from "#base";
 import { errors } from "#errors";
 import { MemoryBackend } from "#fakes/memory-backend";
+import type { UnreadResponse } from "#io";
 import { openStore } from "#mvcc";
 import {
   decodeTxnResponse,
+  emptyPutRequest,
   emptyRangeRequest,
   keyValueKey,
   keyValueValue,
@@ -30,17 +32,18 @@ const TXN = marshal(encodeTxnRequest, {
   failure: [],
 });
 
-async function openFixture(keys: number) {
+async function openFixture(keys: number, options = {}, valueBytes = VALUE_BYTES) {
   const store = await openStore(new MemoryBackend(), { yieldToLoop: () => Promise.resolve() });
   const tx = store.begin();
-  for (let at = 0; at < keys; at += 1) tx.put(`k${at}`, Buffer.alloc(VALUE_BYTES, at), 0n);
+  for (let at = 0; at < keys; at += 1) tx.put(`k${at}`, Buffer.alloc(valueBytes, at), 0n);
   tx.end();
-  const rpc = new RpcFixture();
+  const rpc = new RpcFixture(options);
   Object.defineProperty(rpc.member, "currentRevision", { get: () => store.currentRevision });
   Object.assign(rpc.member, {
     openRange: store.openRange.bind(store),
     readTxn: (request: TxnRequest) => startReadTxn(store, request, DEFAULT_APPLY_SETTINGS),
-    select: (request: RangeRequest) => startSelection(store, request, DEFAULT_APPLY_SETTINGS),
+    select: (request: RangeRequest, onHeld) =>
+      startSelection(store, request, { ...DEFAULT_APPLY_SETTINGS, onHeld }),
   });
   return rpc;
 }
@@ -120,4 +123,47 @@ test("Txn: a large response → encoded in slices, so that it is never copied wh
   );
   const largest = Math.max(...chunks.mock.calls.map((call) => call.arguments[0].length));
   assert.ok(largest > 0 && largest < 2 * VALUE_BYTES, `a chunk of ${largest} bytes`);
+});
+
+test("Txn: puts with large previous values → encoded in slices too", async (t) => {
+  const rpc = new RpcFixture();
+  const prevKv = Buffer.alloc(VALUE_BYTES);
+  const responses = Array(10).fill({ kind: "put", put: { revision: 2, prevKv } });
+  const txn = { revision: 2, succeeded: true, responses };
+  rpc.member.proposal = () => ({ result: { kind: "txn", txn } });
+  const chunks = t.mock.method(Call.prototype, "sendChunk");
+  const success = [{ kind: "put", put: { ...emptyPutRequest(), key: "k", prevKv: true } }];
+  const request = marshal(encodeTxnRequest, { compare: [], success, failure: [] });
+  const [response] = await callAll(rpc, "Txn", [request]);
+  assert.deepEqual(decodeTxnResponse(response).responses, responses);
+  assert.ok(chunks.mock.calls.every((call) => call.arguments[0].length < 2 * VALUE_BYTES));
+});
+
+test("Txn: a large response that the client does not read → can be dropped to free its memory", async () => {
+  const unread = new Set<UnreadResponse>();
+  const rpc = await openFixture(100, { unread });
+  const stream = rpc.stream("KV/Txn");
+  stream.call.pauseMessages();
+  stream.call.send(TXN);
+  stream.call.halfClose();
+  for (let round = 0; unread.size === 0; round += 1) {
+    assert.ok(round < 100, "the response was never registered");
+    rpc.time.turn();
+    await rpc.pass(0);
+  }
+  const [response] = unread;
+  assert.ok(response.heldBytes > 10 * VALUE_BYTES);
+  response.destroy();
+  assert.equal(unread.size, 0);
+});
+
+test("Range: sorted while memory is short → refused only if its result is large", async () => {
+  const rpc = await openFixture(3_000, {}, 100);
+  const refusal = errors.TooManyRequests;
+  Object.assign(rpc.member, { memory: { allocates: () => undefined, refusalOf: () => refusal } });
+  const sorted = (limit: number) =>
+    marshal(encodeRangeRequest, { ...ALL, sortTarget: SortTarget.MOD, limit });
+  const [one, all] = await callAll(rpc, "Range", [sorted(1), sorted(0)]);
+  assert.ok(Buffer.isBuffer(one));
+  assert.equal(all, refusal.message);
 });

@@ -1,7 +1,15 @@
 /** The dependencies and settings of the client port's gRPC services. */
 import type { Audit } from "#audit";
 import type { GrpcLimits } from "#grpc";
-import type { Clock, HttpRequest, HttpResponse, Logger, PeerInfo, Timers } from "#io";
+import type {
+  Clock,
+  HttpRequest,
+  HttpResponse,
+  Logger,
+  PeerInfo,
+  Timers,
+  UnreadResponse,
+} from "#io";
 import type { Member } from "#member";
 import type { ClientMemory } from "#scheduler";
 
@@ -32,6 +40,8 @@ export interface RpcOptions {
   readonly certificates?: ForwardedCertificates | undefined;
   /** Limits the streams, watches and waiting calls of each client. Undefined: no limit. */
   readonly clientMemory?: ClientMemory | undefined;
+  /** The responses that a member drops first when it is short of memory. */
+  readonly unread?: Set<UnreadResponse> | undefined;
   /** Serves an HTTP request that a peer forwarded. Returns undefined if no API here handles it. */
   readonly serveHttp?: (request: HttpRequest) => Promise<HttpResponse> | undefined;
   /** Undefined while the audit log is off. */

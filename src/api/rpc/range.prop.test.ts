@@ -139,7 +139,8 @@ async function setUp(prng: Prng, valueBytes: number) {
     range: (request: RangeRequest) => readShortRange(store, request),
     openRange: (query: RangeQuery) => store.openRange(query),
     readTxn: (request: TxnRequest) => startReadTxn(store, request, SETTINGS),
-    select: (request: RangeRequest) => startSelection(store, request, SETTINGS),
+    select: (request: RangeRequest, onHeld) =>
+      startSelection(store, request, { ...SETTINGS, onHeld }),
     proposal: (operation: RaftOperation) => {
       const result = fixture.apply(operation);
       return result instanceof EtcdError ? result : { result };

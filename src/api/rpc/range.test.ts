@@ -45,7 +45,8 @@ async function openFixture(keys: number) {
   Object.assign(member, {
     openRange: store.openRange.bind(store),
     readTxn: (request: TxnRequest) => startReadTxn(store, request, SMALL_SLICES),
-    select: (request: RangeRequest) => startSelection(store, request, SMALL_SLICES),
+    select: (request: RangeRequest, onHeld) =>
+      startSelection(store, request, { ...SMALL_SLICES, onHeld }),
   });
   return { rpc, backend, store, whole, prng };
 }

@@ -22,7 +22,7 @@ import {
 import { headerOf, type RpcContext, refuseCall } from "./context.ts";
 import { failCall } from "./status.ts";
 import { prepared, sendInManyMessages, sendInOneMessage, uncompacted } from "./range-messages.ts";
-import { type Read, serveRead } from "./turns.ts";
+import { READ_SLICE_BYTES, type Read, serveRead } from "./turns.ts";
 import { checkRange } from "./validate.ts";
 import { finished, respondWhole } from "./whole-responses.ts";
 
@@ -115,7 +115,9 @@ function* readSelection(
   request: RangeRequest,
   isStream: boolean,
 ): Read {
-  const outcome = yield* finished(context.member.kv.select(request));
+  let heldBytes = 0;
+  const started = context.member.kv.select(request, (bytes) => (heldBytes = bytes));
+  const outcome = yield* finished(started, () => heldBytes > READ_SLICE_BYTES);
   if ("code" in outcome) return refuseCall(context, call, outcome);
   const [response] = outcome.responses;
   assert(response?.kind === "range", "a range must be answered with a range");

@@ -5,10 +5,12 @@
  */
 import { type ReadTxnOutcome, TXN_SLICE_BYTES } from "#apply";
 import { type ByteWriter, SlicedTask } from "#base";
+import { errors } from "#errors";
 import type { ServerStream } from "#grpc";
 import { encodePair, type PairList, sizeFramedPairs } from "#wire";
 import { attempt, type RpcContext } from "./context.ts";
 import { RANGE_BUFFER_BYTES } from "./range-buffers.ts";
+import { failCall } from "./status.ts";
 import { drive, type Read } from "./turns.ts";
 
 const SENT = Buffer.alloc(0);
@@ -16,15 +18,15 @@ const SENT = Buffer.alloc(0);
 /** Encodes a message. With `later`, it leaves out the lists of key-values and adds them there. */
 type Encode = (writer: ByteWriter, later?: PairList[]) => void;
 
-/** Runs the rest of a read-only transaction. */
+/** Runs the rest of a read-only transaction, which is refused if it grows while memory is short. */
 export function* finished(
   started: ReadTxnOutcome | SlicedTask<ReadTxnOutcome>,
+  isGrowing = (): boolean => true,
 ): Read<ReadTxnOutcome> {
   if (!(started instanceof SlicedTask)) return started;
   try {
     for (;;) {
-      // Unless it waits for the disk, it has read a full slice, so report how its result has grown.
-      yield started.wait ?? { growthBytes: TXN_SLICE_BYTES };
+      yield started.wait ?? (isGrowing() ? { growthBytes: TXN_SLICE_BYTES } : undefined);
       const outcome = started.step();
       if (outcome !== undefined) return outcome;
     }
@@ -52,18 +54,26 @@ export function respondWhole(
   call.respond(writer.view());
 }
 
-function* sendInSlices({ writer }: RpcContext, call: ServerStream, encode: Encode): Read {
+function* sendInSlices({ writer, unread }: RpcContext, call: ServerStream, encode: Encode): Read {
   const lists: PairList[] = [];
   writer.reset();
   encode(writer, lists);
   const outline = writer.take();
-  call.beginMessage(lists.reduce((sum, { kvs }) => sum + sizeFramedPairs(kvs), outline.length));
+  const rest = {
+    peer: call.peer,
+    heldBytes: lists.reduce((sum, { kvs }) => sum + sizeFramedPairs(kvs), outline.length),
+    destroy: () => failCall(call, errors.TooManyRequests),
+  };
+  unread?.add(rest);
+  call.atEnd(() => unread?.delete(rest));
+  call.beginMessage(rest.heldBytes);
   let from = 0;
   for (const { at, tag, kvs } of lists) {
     writer.raw(outline.subarray(from, at));
     from = at;
     for (let position = 0; position < kvs.length; position += 1) {
       if (writer.length >= RANGE_BUFFER_BYTES) {
+        rest.heldBytes -= writer.length;
         yield call.sendChunk(writer.view()) ? undefined : "drain";
         writer.reset();
       }

@@ -280,7 +280,7 @@ function encodeResponseOp(
       writer.byte(18); // Field 2
       writer.uint(size);
       encodeInnerHeaderField(writer, op.put.revision);
-      encodePairField(writer, 18, op.put.prevKv);
+      if (op.put.prevKv !== undefined) encodePairs(writer, [op.put.prevKv], later);
       break;
     case "deleteRange":
       writer.byte(26); // Field 3

@@ -45,13 +45,18 @@ export function startReadTxn(
 export function startSelection(
   store: Store,
   range: RangeRequest,
-  { sliceUnits }: ApplySettings = DEFAULT_APPLY_SETTINGS,
+  { sliceUnits, onHeld }: ApplySettings = DEFAULT_APPLY_SETTINGS,
 ): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
   const operation = {
     kind: "range",
     range: { ...range, revision: Math.max(0, range.revision) },
   } as const;
-  const settings = { ...DEFAULT_APPLY_SETTINGS, sliceUnits, unmeasuredRecordsMax: Infinity };
+  const settings = {
+    ...DEFAULT_APPLY_SETTINGS,
+    sliceUnits,
+    onHeld,
+    unmeasuredRecordsMax: Infinity,
+  };
   return startReadTxn(store, { compare: [], success: [operation], failure: [] }, settings);
 }
 

@@ -26,7 +26,12 @@ export interface ResponseSettings {
   readonly recordsMax: number;
   /** Up to this many records are read without being measured, which would look each up twice. */
   readonly unmeasuredRecordsMax: number;
+  /** Called with about how much memory the selected or read records take so far. */
+  readonly onHeld?: ((bytes: number) => void) | undefined;
 }
+
+/** About the memory of a record that is located but not read. */
+const REF_BYTES = 100;
 
 interface Unread {
   readonly store: Prefetching;
@@ -98,6 +103,7 @@ export class ResponseRecords {
         bytes += sizeFramedPair(kv?.length ?? ref.sizeBytes());
         if (bytes > this.#settings.bytesMax) return this.#refuseBytes(bytes);
         if (isRead) take(kv as EncodedKeyValue);
+        if (isRead) this.#settings.onHeld?.(bytes + refs.length * REF_BYTES);
         if (this.#budget.spend(stored === undefined ? 1 : unitsToRead(stored))) yield;
       }
     }
@@ -130,8 +136,15 @@ export class ResponseRecords {
       if (this.#budget.spend(selection.add(page[at] as RecordRef))) yield;
       if (selection.needsTrim) yield* selection.trim(this.#budget);
       // Until it is trimmed, a selection may hold twice the values of its response.
-      const { heldBytes } = selection;
-      if (heldBytes > 2 * this.#settings.bytesMax) return this.#refuseBytes(heldBytes);
+      const { heldBytes, size } = selection;
+      const { bytesMax, onHeld } = this.#settings;
+      onHeld?.(heldBytes + size * REF_BYTES);
+      if (heldBytes > 2 * bytesMax) {
+        return this.#refuse(
+          `holdfast: the values to sort take more than ${bytesMax} bytes, too much for this ` +
+            "member's memory; any writes of the request were done; set a limit, or sort fewer keys",
+        );
+      }
     }
   }
 

@@ -92,6 +92,7 @@ function startGrpc(
   const options = {
     certificates: forwardedCertificates(ports, systemClock),
     clientMemory: ports.memories.calls,
+    unread: ports.unread,
     audit,
     trustsCertificates: flags["client-cert-auth"],
     clock: systemClock,

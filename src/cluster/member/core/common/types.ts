@@ -62,8 +62,14 @@ export interface MemberKv {
    * caller must finish or cancel.
    */
   readTxn(request: TxnRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome>;
-  /** Reads a sorted or filtered range, as a transaction of that one operation. */
-  select(request: RangeRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome>;
+  /**
+   * Reads a sorted or filtered range, as a transaction of that one operation. `onHeld` is told about
+   * how much memory the result takes so far.
+   */
+  select(
+    request: RangeRequest,
+    onHeld: (bytes: number) => void,
+  ): ReadTxnOutcome | SlicedTask<ReadTxnOutcome>;
   openWatchStream(sink: WatchSink): WatchStream;
 }
 

@@ -50,11 +50,14 @@ export class LocalReads implements MemberKv {
     }
   }
 
-  select(request: RangeRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
+  select(
+    request: RangeRequest,
+    onHeld: (bytes: number) => void,
+  ): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
     if (this.#options.repair.isQuarantined) return errors.Corrupt;
     this.ranges += 1;
     try {
-      return this.#options.state.current.select(request);
+      return this.#options.state.current.select(request, onHeld);
     } catch (error) {
       return this.#failed(error);
     }

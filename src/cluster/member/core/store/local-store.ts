@@ -336,8 +336,11 @@ export class LocalStore {
     return cursor;
   }
 
-  select(request: RangeRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
-    return startSelection(this.store, request, this.#applySettings);
+  select(
+    request: RangeRequest,
+    onHeld: (bytes: number) => void,
+  ): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
+    return startSelection(this.store, request, { ...this.#applySettings, onHeld });
   }
 
   readTxn(request: TxnRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
