@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { xxh32 } from "#base";
-import { Overlay } from "./overlay.ts";
+import { hashOf, Overlay } from "./overlay.ts";
 
 test("Overlay: keys whose hashes collide keep their own values", () => {
   const byHash = new Map<number, Buffer>();
   let pair: Buffer[] | undefined;
   for (let at = 0; pair === undefined; at += 1) {
     const key = Buffer.from(`lease ${at}`);
-    const first = byHash.getOrInsert(xxh32(0, key) & (2 ** 30 - 1), key);
+    const first = byHash.getOrInsert(hashOf(key), key);
     if (first !== key) pair = [first, key];
   }
   const overlay = new Overlay();

@@ -6,6 +6,7 @@
  * Each operation (operation.ts) is copied into the batch's buffers once, on arrival. A commit reads
  * the same bytes, so sealing copies nothing and causes no long pause.
  */
+import { randomInt } from "node:crypto";
 import { assert, compareShort, copyShort, NumberList, xxh32 } from "#base";
 import { DELETE_MARK, FLAG_APPEND, OPERATION_HEADER_BYTES } from "./operation.ts";
 import { CHECKSUM_BYTES, rowChecksum } from "./record-checksum.ts";
@@ -17,8 +18,13 @@ export const APPEND_TABLE: Table = "key";
 
 const OFFSET_MASK = SEGMENT_BYTES - 1;
 
-/** Hashes are cut to this many bits, so that V8 need not allocate them. */
-const HASH_MASK = 2 ** 30 - 1;
+/** Clients choose some keys, such as lease IDs, and must not be able to make them collide. */
+const HASH_SEED = randomInt(2 ** 32);
+
+/** A hash of 30 bits, which V8 need not allocate. */
+export function hashOf(key: Buffer): number {
+  return xxh32(HASH_SEED, key) >>> 2;
+}
 
 /**
  * One batch's operations on one table, excluding appended rows. They are found by a hash of their
@@ -58,7 +64,7 @@ class TableBatch {
   }
 
   #slotOf(key: Buffer): number {
-    for (let slot = xxh32(0, key) & HASH_MASK; ; slot += 1) {
+    for (let slot = hashOf(key); ; slot += 1) {
       const position = this.#positions.get(slot);
       if (position === undefined) return slot;
       if (this.#batch.compare(this.locations[position] as number, key) === 0) return slot;
