@@ -8,8 +8,13 @@ import type { Table } from "./types.ts";
 
 export const CHECKSUM_BYTES = 4;
 
-export function recordChecksum(key: Uint8Array, value: Uint8Array, valueBytes: number): number {
-  return xxh32(xxh32(key.length, key), value, 0, valueBytes);
+export function recordChecksum(
+  key: Uint8Array,
+  value: Uint8Array,
+  valueBytes: number,
+  at = 0,
+): number {
+  return xxh32(xxh32(key.length, key), value, at, at + valueBytes);
 }
 
 /** A copy of the value, followed by its checksum. */
@@ -49,7 +54,7 @@ export function checkRecord(table: Table, key: Buffer, { bytes, at, size }: Stor
     ((bytes[end + 1] as number) << 8) |
     ((bytes[end + 2] as number) << 16) |
     ((bytes[end + 3] as number) << 24);
-  const found = xxh32(xxh32(key.length, key), bytes, at, end);
+  const found = recordChecksum(key, bytes, valueBytes, at);
   if ((found | 0) === wanted) return valueBytes;
   throw new CorruptRecord(table, Buffer.from(key), found, wanted >>> 0);
 }
