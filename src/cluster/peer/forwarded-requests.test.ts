@@ -187,12 +187,17 @@ test("ForwardedRequests: many simultaneous TTL queries share requests, and each 
   assert.deepEqual(await askAll(), wanted);
   assert.ok(requests < 10, `${requests} requests`);
 
+  const { leaseTimesForPeer } = b.handler;
+  b.handler.leaseTimesForPeer = () => Promise.reject(errors.NotPrimaryLessor);
+  assert.ok((await askAll()).every((outcome) => outcome === errors.NotPrimaryLessor));
+  b.handler.leaseTimesForPeer = leaseTimesForPeer;
+
   // etcd has only the route for one lease.
   hasRoute = false;
   assert.deepEqual(await askAll(), wanted);
-  hasRoute = true;
-  b.handler.leaseTimesForPeer = () => Promise.reject(errors.NotPrimaryLessor);
-  assert.ok((await askAll()).every((outcome) => outcome === errors.NotPrimaryLessor));
+  requests = 0;
+  assert.deepEqual(await askAll(), wanted);
+  assert.equal(requests, ids.length);
 });
 
 test("Router: a time-to-live request without a lease → not found (PE-10)", async (t) => {

@@ -11,6 +11,8 @@ import type { LeaseAnswer } from "#peer-api";
 /** While this many requests are unanswered, further queries wait to be sent together. */
 const REQUESTS_MAX = 4;
 const QUERIES_MAX = 1_024;
+/** A leader that lacks the route is asked for this many leases singly before it is tried again. */
+const SINGLE_QUERIES = 10_000;
 const NUMBER_BYTES = 8;
 
 export interface LeaseTimeRoutes {
@@ -27,6 +29,7 @@ export class LeaseTimeBatches {
   readonly #routes: LeaseTimeRoutes;
   readonly #waiting: Query[] = [];
   #requests = 0;
+  #singlesLeft = 0;
 
   constructor(routes: LeaseTimeRoutes) {
     this.#routes = routes;
@@ -52,8 +55,10 @@ export class LeaseTimeBatches {
 
   async #send(batch: readonly Query[]): Promise<void> {
     const ids = batch.map(({ leaseId }) => leaseId);
-    const response = ids.length > 1 ? await this.#routes.many(encodeNumbers(ids)) : undefined;
+    const isTried = ids.length > 1 && this.#singlesLeft <= 0;
+    const response = isTried ? await this.#routes.many(encodeNumbers(ids)) : undefined;
     if (response === undefined) {
+      this.#singlesLeft = isTried ? SINGLE_QUERIES : this.#singlesLeft - ids.length;
       await Promise.all(
         batch.map(({ leaseId, resolve, reject }) =>
           this.#routes.one(leaseId).then(resolve, reject),
