@@ -18,7 +18,6 @@ import {
   emptyPutRequest,
   emptyRangeRequest,
   encodeDeleteRangeRequest,
-  encodePairField,
   encodePutRequest,
   encodeRangeRequest,
   readDeleteRangeRequest,
