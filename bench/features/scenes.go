@@ -32,7 +32,7 @@ var scenes = []scene{
 	{run: follower, members: 3, rows: "follower-txn follower-grant follower-renew follower-ttl follower-lock follower-catch-up"},
 	{run: smallCommands, rows: "ctl-put-stdin ctl-txn ctl-lease-list ctl-lease-keys"},
 	{run: storeCommands, rows: "ctl-snapshot-save utl-hashkv utl-defrag ctl-undo disaster-restore"},
-	{run: compactionForSpace, ourFlags: "--auto-compaction-mode space --quota-backend-bytes 134217728", rows: "compact-for-space"},
+	{run: compactionForSpace, ourFlags: "--auto-compaction-mode space --auto-compaction-retention 100ms --quota-backend-bytes 134217728", rows: "compact-for-space"},
 	{run: library, rows: "library-put library-get library-txn library-range library-pages library-watch library-lock"},
 	{run: console, rows: "console-list console-search console-usage console-leases console-changes console-undo"},
 }
