@@ -134,8 +134,8 @@ export class Prefetcher {
   }
 
   /**
-   * Implements `ReadView.packedRecords`. For a large or cold store, a prefetch thread reads the next
-   * slice of records while the caller works on the current one.
+   * Implements `ReadView.packedRecords`. For a large or cold store, a prefetch thread reads the
+   * next slice of records while the caller works on the current one.
    */
   packed(
     root: TableRoot,

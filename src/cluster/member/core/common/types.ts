@@ -63,8 +63,8 @@ export interface MemberKv {
    */
   readTxn(request: TxnRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome>;
   /**
-   * Reads a sorted or filtered range, as a transaction of that one operation. `onHeld` is told about
-   * how much memory the result takes so far.
+   * Reads a sorted or filtered range, as a transaction of that one operation. `onHeld` is told
+   * about how much memory the result takes so far.
    */
   select(
     request: RangeRequest,
