@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Lineage } from "#lineage";
 import {
   rows,
   stopped,
@@ -10,6 +11,7 @@ import {
 import { chosenOver, lineageOf } from "../../../test/support/fixtures/lineage.ts";
 import { hasGivenWay, isOtherSideRunning } from "./choice.ts";
 import { checkDisaster } from "./disaster-check.ts";
+import type { Hosts } from "./facts.ts";
 
 const [EARLY, LATE, FORKED] = [lineageOf("a:5"), lineageOf("a:9"), lineageOf("a:5 b:7")];
 const LEADER = voter("a", FORKED, { leader: "a" });
@@ -118,4 +120,22 @@ test("checkDisaster: a host has only just stopped for this successor → its who
   const other = stopped(voter("a", EARLY), { logged: LATE });
   const { plan } = checkDisaster([successor("c", chosenOver(EARLY)), other], 0);
   assert.deepEqual(plan?.shown, [LATE]);
+});
+
+test("checkDisaster: backups → advises a restore only for lacking writes of no discarded side", () => {
+  const isAdvised = (hosts: Hosts, incarnation: string, lineage: Lineage): boolean => {
+    const { text } = checkDisaster(hosts, 0, [{ name: "x", incarnation, lineage, revision: 1e9 }]);
+    assert.match(text, /The backups in x reach/);
+    return /writes of x, restore its backups instead/.test(text);
+  };
+  const survivor = voter("c", EARLY);
+  assert.ok(isAdvised([survivor], "1", LATE), "newer backups after a quorum loss");
+  assert.ok(isAdvised([survivor], "2", chosenOver(LATE)), "a lost successor");
+  assert.ok(isAdvised([voter("a", EARLY, { leader: "a" })], "1", LATE), "all disks rolled back");
+  assert.ok(!isAdvised([survivor], "2", chosenOver(EARLY)), "only the revision is higher");
+  assert.ok(!isAdvised([LEADER, voter("c", LATE)], "1", LATE), "the other side of a fork");
+  for (const restored of [chosenOver(EARLY), chosenOver(LATE)]) {
+    assert.ok(!isAdvised([LEADER, successor("c", restored)], "2", restored), "a mistaken restore");
+    assert.ok(!isAdvised([LEADER], "2", restored), "a mistaken restore that is cut off");
+  }
 });

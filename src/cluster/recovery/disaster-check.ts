@@ -55,8 +55,9 @@ const OTHER_HOSTS_NOTE =
   "The hosts of the other side stop, move their data aside and join this side. " +
   "Restart their clients.";
 
-const NEWER_BACKUPS_NOTE =
-  "To keep the writes in those newer backups, restore them instead (docs/operating/recovery.md).";
+function restoreAdvice(name: string): string {
+  return `To keep the writes of ${name}, restore its backups instead (docs/operating/recovery.md).`;
+}
 
 export interface DisasterPlan {
   /**
@@ -136,7 +137,7 @@ export function checkDisaster(
   };
   const lines = [
     ...situationText(hosts, wallMs, plan, sides),
-    ...(newer.length > 0 && self.originalAt === undefined ? [NEWER_BACKUPS_NOTE] : []),
+    ...sides.restorable.map(restoreAdvice),
     ...(hasLeader ? unlisted : unknown).map(
       (url) => `WARNING: the member at ${url} cannot be compared, and may hold newer data.`,
     ),

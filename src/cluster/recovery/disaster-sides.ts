@@ -32,6 +32,11 @@ export interface OtherSides {
   readonly names: readonly string[];
   /** The clusters of those hosts. */
   readonly replaces: readonly ClusterRef[];
+  /**
+   * The names of the backups in `lines` that a restore is advised for: they may have writes that
+   * this host lacks, and do not belong to a side that is being discarded.
+   */
+  readonly restorable: readonly string[];
 }
 
 export function revisionOf(host: HostFacts): number {
@@ -47,7 +52,7 @@ export function newerBackups<Side extends BackupSide>(
   backups: readonly Side[],
 ): Side[] {
   const own = logOf(self);
-  const { id = "", incarnation = id } = self.cluster ?? {};
+  const incarnation = incarnationOf(self.cluster);
   return backups.filter((backup) => {
     if (backup.incarnation === incarnation) return isMissingWrites(own, backup);
     const isDescendant = backup.files?.ancestors?.includes(incarnation) === true;
@@ -96,6 +101,13 @@ export function otherSides(
     `revision ${revisionOf(host)}, ${lacked(storedWritesIn(host).logged)}.`;
   // This host waits for that side until it is chosen over it, also if the side is silent or empty.
   const { waitsFor } = self;
+  const replaces = clustersOf([...losers, ...(waitsFor ? [waitsFor] : [])]);
+  const isOfOtherSide = ({ incarnation, lineage }: BackupSide): boolean => {
+    if (losers.some((host) => writesLost(storedWritesIn(host).logged, lineage) === 0)) return true;
+    if (incarnation === incarnationOf(self.cluster)) return false;
+    // Beside a cluster with a leader, another incarnation is a side even if its hosts are silent.
+    return hasLeader(self) || replaces.some((one) => incarnationOf(one) === incarnation);
+  };
   return {
     lines: [
       ...losers.map(hostLine).sort(),
@@ -107,8 +119,16 @@ export function otherSides(
       ...losers.flatMap((host) => storedWritesIn(host).logged ?? []),
       ...backups.flatMap(({ lineage }) => lineage ?? []),
     ],
-    replaces: clustersOf([...losers, ...(waitsFor ? [waitsFor] : [])]),
+    replaces,
+    restorable: backups
+      .filter((backup) => writesLost(own, backup.lineage) !== 0 && !isOfOtherSide(backup))
+      .map(({ name }) => name),
   };
+}
+
+/** The incarnation under which the backups of `cluster` are stored. */
+function incarnationOf(cluster: ClusterRef | undefined): string {
+  return cluster?.incarnation ?? cluster?.id ?? "";
 }
 
 /** A line for each of `urls` at which none of `hosts` responds. */

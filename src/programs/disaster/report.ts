@@ -121,14 +121,15 @@ function answerText({ name, url, answer }: Missing["asked"][number]): string {
   }
 }
 
-function leftOutLines({ lines, survivors, backups }: LeftOut): string[] {
+function leftOutLines({ lines, survivors, backups, restorable }: LeftOut): string[] {
+  const advised = backups.filter(({ name }) => restorable.includes(name));
   const usable = survivors.filter((one) => isIntact(one) && !one.isIncomplete);
   return [
     ...lines.map((line) => line.trim()),
     ...usable.map(
       ({ directory }) => `To keep the data of ${directory} instead, give only that directory.`,
     ),
-    ...backups.flatMap(({ location, name, incarnation }) => [
+    ...advised.flatMap(({ location, name, incarnation }) => [
       `To keep the data in ${location}/${name}-* instead:`,
       `  holdfast utl snapshot restore --from ${shellLine(location)} --incarnation ` +
         `${name === incarnation ? `${name}.1` : name} ... (docs/operating/recovery.md)`,
