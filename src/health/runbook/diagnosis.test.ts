@@ -124,3 +124,20 @@ test("diagnosis: a first install waits for a member → the finding has about 30
   assert.ok(text.length <= 320, text);
   assert.match(text, /until m3 responds.*start every member.*mount its volume/s);
 });
+
+test("diagnosis: one member is restored beside its cluster → says who serves, and the losses or unknown", () => {
+  const restored = { incarnation: undefined, members: ["m3"], keys: 33, revision: 1_000_000_035 };
+  const running = { incarnation: "aa", members: ["m1", "m2"], keys: 32, revision: 220 };
+  const findingWith = (ofRestored?: number, ofRunning?: number) =>
+    diagnose("incarnation-conflict", {
+      name: "",
+      ours: { ...restored, serves: false, writes: ofRestored },
+      theirs: { ...running, serves: true, writes: ofRunning },
+    });
+  assert.match(findingWith().problem, /; clients are served only by m1, m2$/);
+  assert.match(findingWith().risk, /^keeping m3 loses an unknown .* m1, m2 loses an unknown /);
+  assert.equal(
+    findingWith(0, 185).risk,
+    "keeping m3 loses 185 writes, and keeping m1, m2 loses no writes",
+  );
+});

@@ -16,18 +16,16 @@ export interface IncarnationSide {
   readonly revision: number;
   /** The ID of the incarnation from which this side was recovered or restored. */
   readonly parent?: string | undefined;
-  /**
-   * How many of this side's writes the other side lacks. Set only if one side was recovered or
-   * restored from the other.
-   */
+  /** How many of this side's writes the other side lacks. Undefined if that is unknown. */
   readonly writes?: number | undefined;
+  /** Whether this side serves clients. */
+  readonly serves?: boolean | undefined;
 }
 
-function side({ incarnation, members, keys, revision, writes }: IncarnationSide): string {
-  const own = writes === undefined ? "" : ` with ${writesText(writes)} that the other side lacks`;
+function side({ incarnation, members, keys, revision }: IncarnationSide): string {
   return (
     `${incarnation ?? "one without an ID yet, as after a restore"} (${list(members)}: ${keys} ` +
-    `keys, revision ${revision})${own}`
+    `keys, revision ${revision})`
   );
 }
 
@@ -70,14 +68,19 @@ function forkText({ hosts, revision, origin }: ForkSide): string {
   return `${list(hosts)} (${(origin && ORIGINS[origin]) ?? ""}revision ${revision})`;
 }
 
-function servingText(a: ForkSide, b: ForkSide): string {
+/** What an operator needs to know of a side to choose one. */
+type Choice = Pick<ForkSide, "hosts" | "serves"> & Partial<Pick<ForkSide, "writes">>;
+
+function servingText(a: Choice, b: Choice): string {
   if (a.serves === undefined || b.serves === undefined) return "";
   if (a.serves === b.serves) return a.serves ? "; both serve clients" : "; neither serves clients";
   return `; clients are served only by ${list((a.serves ? a : b).hosts)}`;
 }
 
-function lossText(kept: ForkSide, { writes }: ForkSide): string {
-  return `keeping ${list(kept.hosts)} loses ${writesText(writes)}`;
+function lossesText(a: Choice, b: Choice): string {
+  const loss = (kept: Choice, { writes }: Choice): string =>
+    `keeping ${list(kept.hosts)} loses ${writesText(writes)}`;
+  return `${loss(a, b)}, and ${loss(b, a)}`;
 }
 
 const CHOOSE = "run `holdfast disaster` on a host of the side to keep";
@@ -142,10 +145,13 @@ export const MEMBER_STATES = {
       const { ours, theirs } = facts;
       const [a, b] =
         (ours.incarnation ?? "") < (theirs.incarnation ?? "") ? [ours, theirs] : [theirs, ours];
+      const first = { ...a, hosts: a.members };
+      const second = { ...b, hosts: b.members };
+      const isCounted = a.writes !== undefined && b.writes !== undefined;
       return error(
         `members hold different incarnations of the cluster, ${side(a)} and ` +
-          `${side(b)}${descent(a, b)}`,
-        "each side may hold the only copy of its data",
+          `${side(b)}${descent(a, b)}${servingText(first, second)}`,
+        lossesText(first, second) + (isCounted ? "" : "; a higher revision need not be newer"),
         CHOOSE,
       );
     },
@@ -164,7 +170,7 @@ export const MEMBER_STATES = {
     const sides = `${forkText(a)}, and ${forkText(b)}${servingText(a, b)}`;
     return error(
       `${why}the cluster has two timelines: ${sides}`,
-      `${lossText(a, b)}, and ${lossText(b, a)}`,
+      lossesText(a, b),
       choiceText(a, b),
     );
   }),

@@ -72,7 +72,11 @@ test("a wiped majority: both sides report the conflict, and the old data can be 
   for (const member of three.members) {
     await poll("both sides in full", async () => {
       const { status, text } = await page(member, "/readyz/incarnation");
-      const sides = [/\(m1: 1 keys, revision 2\)/, /\(m2, m3: 2 keys, revision 3\)/];
+      const sides = [
+        /\(m1: 1 keys, revision 2\)/,
+        /\(m2, m3: 2 keys, revision 3\)/,
+        /served only by m2, m3/,
+      ];
       return status === 503 && sides.every((side) => side.test(text));
     });
     await member.server.says(/"level":"error".*different incarnations.*`holdfast disaster`/);

@@ -274,7 +274,10 @@ export class IncarnationMonitor {
     );
   }
 
-  /** One conflict for each other incarnation that responded to the last query. */
+  /**
+   * One conflict for each other incarnation that responded to the last query. A side is said to
+   * serve if it has a leader, so the caller must correct that for a side that is fenced.
+   */
   conflicts(): IncarnationConflict[] {
     if (this.#foreign.length === 0) return [];
     const { id, name, own, origin, state, raft, discovery } = this.#options;
@@ -302,6 +305,7 @@ export class IncarnationMonitor {
       keys: store.keyCount,
       revision: store.currentRevision,
       parent: this.#options.parent(),
+      serves: raft.leader !== NONE,
     };
     // A peer competes with this cluster if it has the same cluster ID or token, or if it was
     // restored from a backup and is waiting for this member to join.
@@ -319,6 +323,7 @@ export class IncarnationMonitor {
         keys: bestReport(reports)?.data?.keys ?? 0,
         revision: bestReport(reports)?.data?.revision ?? 0,
         parent: bestReport(reports)?.parent,
+        serves: reports.some(({ leader }) => leader !== NONE),
         ...this.#writesOf("theirs", reports),
       },
       peers: reports.flatMap((one) => ownRow(one) ?? []),

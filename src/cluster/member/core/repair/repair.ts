@@ -29,7 +29,10 @@ export type RepairOptions = FileMonitorOptions &
   ForkMonitorOptions &
   Omit<RollbackRecoveryOptions, "addTimeline" | "filter"> &
   Omit<IncarnationMonitorOptions, "filter" | "isBeingReplaced"> &
-  Omit<SelfDiagnosisOptions, "fenceReason" | "filter" | "forks" | "incarnations" | "rollback"> & {
+  Omit<
+    SelfDiagnosisOptions,
+    "fenceReason" | "filter" | "forks" | "hosts" | "incarnations" | "rollback"
+  > & {
     readonly stateRepair: StateRepair;
     readonly writes: Pick<OwnWrites, "recent">;
     /** The entries of the log that were not applied at startup. */
@@ -96,6 +99,7 @@ export class Repair {
       rollback,
       incarnations,
       fenceReason: () => this.fenceReason,
+      hosts: () => this.hosts?.(),
     });
   }
 

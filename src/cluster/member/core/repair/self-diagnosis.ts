@@ -1,12 +1,14 @@
 /** Turns this member's repair state into findings (runbook/) for its log and its status pages. */
+import { sharesUrl } from "#base";
 import { formatId } from "#datadir";
 import { diagnose, type Finding, findingText, type Place } from "#runbook";
 import type { IncarnationFilter } from "#integrity";
 import type { Logger } from "#io";
+import type { Hosts } from "#recovery";
 import { BLOCKED_REPEAT_MS } from "../common/limits.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 import type { ForkMonitor } from "./fork-monitor.ts";
-import type { IncarnationMonitor } from "./incarnation-monitor.ts";
+import type { IncarnationConflict, IncarnationMonitor } from "./incarnation-monitor.ts";
 import type { RollbackRecovery } from "./rollback-recovery.ts";
 import { REPAIRS_PER_DAY_MAX, type StateRepair } from "./state-repair.ts";
 import type { MemberFault } from "../common/types.ts";
@@ -25,6 +27,8 @@ export interface SelfDiagnosisOptions {
   >;
   readonly stateRepair: Pick<StateRepair, "hasGivenUp" | "isQuarantined">;
   readonly fenceReason: () => string | undefined;
+  /** The latest facts of the hosts, if any have arrived. */
+  readonly hosts: () => Hosts | undefined;
   readonly logger: Logger;
 }
 
@@ -38,11 +42,10 @@ export class SelfDiagnosis {
   }
 
   faults(): MemberFault[] {
-    const { incarnations, place } = this.#options;
-    const conflicts = incarnations.conflicts().map(({ ours, theirs, isBlocking, peers }) => ({
-      ...diagnose("incarnation-conflict", { name: "", place, ours, theirs }),
-      isBlocking,
-      peers: peers.map((row) => ({
+    const conflicts = this.#options.incarnations.conflicts().map((conflict) => ({
+      ...this.#conflict(conflict),
+      isBlocking: conflict.isBlocking,
+      peers: conflict.peers.map((row) => ({
         name: row.name,
         peerUrls: row.peerUrls,
         clientUrls: row.clientUrls,
@@ -58,6 +61,20 @@ export class SelfDiagnosis {
       finding === undefined ? [] : [{ ...finding, isBlocking: false }],
     );
     return [...conflicts, ...blocking, ...others];
+  }
+
+  #conflict({ ours, theirs, peers }: IncarnationConflict): Finding {
+    const { place, fenceReason, hosts } = this.#options;
+    const urls = peers.flatMap(({ peerUrls }) => peerUrls);
+    const areTheyFenced = hosts()?.some(
+      ({ peerUrls, member }) => member?.isFenced === true && sharesUrl(peerUrls, urls),
+    );
+    return diagnose("incarnation-conflict", {
+      name: "",
+      place,
+      ours: { ...ours, serves: ours.serves && fenceReason() === undefined },
+      theirs: { ...theirs, serves: theirs.serves && areTheyFenced !== true },
+    });
   }
 
   #fenced(): Finding | undefined {
