@@ -161,6 +161,7 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
   });
 
   await step("a restore in a running pod", async () => {
+    await node.until(page("Check health and backups"));
     await node.sh(`echo yes | ${page("Restore a backup")}`);
     await settled(node, 3);
   });
