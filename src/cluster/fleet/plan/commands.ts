@@ -125,11 +125,12 @@ function drain(wanted: string, undo: boolean, view: FleetView): PlanStep {
   ];
   // A host may also be specified by peer URL. Suggested commands use the URL when hosts share a
   // name, because host IDs may be confidential.
-  const atUrl = [
+  const addresses = [
     ...view.members.map(({ hostId, peerUrls }) => ({ id: hostId, peerUrls })),
     ...missingStandbys(view).map(({ host, peerUrls }) => ({ id: host, peerUrls })),
     ...hosts,
-  ].find(({ peerUrls }) => peerUrls.includes(wanted));
+  ];
+  const atUrl = addresses.find(({ peerUrls }) => peerUrls.includes(wanted));
   const matches = known.filter(
     ({ id, name }) => [wanted, atUrl?.id].includes(id) || name === wanted,
   );
@@ -147,7 +148,15 @@ function drain(wanted: string, undo: boolean, view: FleetView): PlanStep {
   }
   const ids = [...new Set(matches.map(({ id }) => id))];
   if (ids.length > 1) {
-    throw new FleetRefusal(`several hosts are named "${wanted}"; give one of ${ids.join(", ")}`);
+    const choices = ids.map((id) => {
+      const url = addresses.findLast((one) => one.id === id)?.peerUrls[0] ?? "an unknown address";
+      const member = view.members.find(({ hostId }) => hostId === id);
+      const role = member === undefined ? "no member" : member.isLearner ? "a learner" : "a voter";
+      return `${id} (at ${url}, with ${role})`;
+    });
+    throw new FleetRefusal(
+      `several hosts are named "${wanted}"; give the ID or peer URL of one: ${choices.join(", ")}`,
+    );
   }
   const others = record.drained.filter((id) => id !== host.id);
   if (undo) return step(`stop draining ${host.name}`, undefined, { drained: others });

@@ -91,3 +91,10 @@ test("standbys: a dead voter was replaced → it is missed if that took a standb
   assert.deepEqual(changeOf(fleet([standby("d")], { standbys: missed })), recorded("d"));
   assert.deepEqual(changeOf(fleet([], { standbys: [dead] })), []);
 });
+
+test("drain: a standby has the name of a voter → the refusal says which ID is which", () => {
+  const view = fleet([standby("d", { name: "c" })]);
+  assert.throws(() => planCommand({ kind: "drain", host: "c", undo: false }, view), {
+    message: /: c \(at http:\/\/c:2380, with a voter\), d \(at http:\/\/d:2380, with no member\)$/,
+  });
+});
