@@ -62,10 +62,7 @@ export const RULE_STATES = {
       return successor === undefined ? finding : withCommands(finding, move);
     },
   ),
-  /**
-   * Leader priorities have no effect, because the leader runs etcd or a Holdfast release that does
-   * not support them.
-   */
+  /** Leader priorities have no effect, because the leader runs etcd. */
   "leader-ignores-priorities": (facts: Facts<{ preferred: string; url: string }>) => {
     const { name, preferred, url } = facts;
     const move = moveLeader(url, preferred);
