@@ -82,8 +82,6 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: "holdfast"
-      annotations:
-        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
     spec:
       affinity:
         podAntiAffinity:
@@ -219,8 +217,6 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/holdfast
-            - name: tmp
-              mountPath: /tmp
             - name: expected-pods
               mountPath: /expected
               readOnly: true
@@ -249,10 +245,6 @@ spec:
             secretName: "holdfast-peer-tls"
             defaultMode: 0440
             optional: true
-        # For commands that copy the store, such as `utl backup verify`. It is on the node's disk,
-        # to spare the member's volume and memory. A sizeLimit would evict the pod when reached.
-        - name: tmp
-          emptyDir: {}
         - name: expected-pods
           configMap:
             name: holdfast-pods

@@ -38,11 +38,8 @@ interface StatefulSet {
     spec: {
       initContainers?: { command: string[] }[];
       securityContext: Record<string, unknown>;
-      containers: (Container & {
-        image: string;
-        volumeMounts: { name: string; mountPath: string }[];
-      })[];
-      volumes: { name: string; secret?: { secretName: string; optional: boolean } }[];
+      containers: (Container & { image: string })[];
+      volumes: { secret?: { secretName: string; optional: boolean } }[];
     };
   };
 }
@@ -99,14 +96,6 @@ test("chart: the StatefulSet's immutable fields are those of the previous releas
 test("chart: rollingUpdate.partition is 0, so a deleted pod comes back with the newest template", () => {
   const { updateStrategy } = specOf<StatefulSet>(read(MANIFEST), "StatefulSet");
   assert.equal(updateStrategy.rollingUpdate?.partition, 0);
-});
-
-test("chart: /tmp is writable, and uses neither the member's volume nor its memory", () => {
-  const { containers, volumes } = specOf<StatefulSet>(read(MANIFEST), "StatefulSet").template.spec;
-  const mount = containers[0]?.volumeMounts.find(({ mountPath }) => mountPath === "/tmp");
-  assert.deepEqual(mount, { name: "tmp", mountPath: "/tmp" });
-  const volume = volumes.find(({ name }) => name === mount.name);
-  assert.deepEqual(volume, { name: "tmp", emptyDir: {} });
 });
 
 test("chart: helm lint has no complaint", { skip }, async () => {

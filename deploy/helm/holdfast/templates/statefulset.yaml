@@ -51,13 +51,13 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
       {{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
-      {{- /* The autoscaler never removes a node with an emptyDir that is not listed here. */}}
-      {{- $annotations = merge $annotations (dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "tmp") }}
       {{- if $hasAuth }}
       {{- $_ := set $annotations "kubectl.kubernetes.io/default-container" "holdfast" }}
       {{- end }}
+      {{- with $annotations }}
       annotations:
-        {{- toYaml $annotations | nindent 8 }}
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
       affinity:
         podAntiAffinity:
@@ -182,8 +182,6 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/holdfast
-            - name: tmp
-              mountPath: /tmp
             - name: expected-pods
               mountPath: /expected
               readOnly: true
@@ -254,10 +252,6 @@ spec:
           persistentVolumeClaim:
             claimName: {{ quote . }}
         {{- end }}
-        # For commands that copy the store, such as `utl backup verify`. It is on the node's disk,
-        # to spare the member's volume and memory. A sizeLimit would evict the pod when reached.
-        - name: tmp
-          emptyDir: {}
         - name: expected-pods
           configMap:
             name: {{ $name }}-pods
