@@ -9,9 +9,9 @@
 import { closeSync, constants, fstatSync, mkdirSync, openSync, readdirSync } from "node:fs";
 import { rmdirSync, rmSync, statSync, unlinkSync } from "node:fs";
 import { codeOf } from "#base";
-import { giveOwner } from "#host";
+import { giveOwner, IS_LINUX } from "#host";
 
-const IS_ROOT_ON_LINUX = process.platform === "linux" && process.geteuid?.() === 0;
+const IS_ROOT_ON_LINUX = IS_LINUX && process.geteuid?.() === 0;
 
 /** Calls `build` with a path to the new directory `name`, which then gets the owner of `parent`. */
 export async function buildDraft<T>(
