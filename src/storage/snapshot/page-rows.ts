@@ -1,5 +1,5 @@
 /** Decodes the elements of bbolt leaf and branch pages, with bounds checks. */
-import { compareShort } from "#base";
+import { compareBytes } from "#base";
 import { ELEMENT_BYTES, getU64, LEAF_FLAG_BUCKET, PAGE_HEADER_BYTES } from "./bbolt-format.ts";
 import type { Page, PageSource } from "./page-source.ts";
 import type { BucketRow } from "./types.ts";
@@ -30,7 +30,7 @@ export function leafRows(
       throw pages.fault(page.id, `a row that ends at ${end}`, wanted, at);
     }
     const key = page.bytes.subarray(keyAt, valueAt);
-    if (newest !== undefined && compareShort(key, 0, key.length, newest, 0, newest.length) <= 0) {
+    if (newest !== undefined && compareBytes(key, newest) <= 0) {
       const found = `key ${shown(key)} after ${shown(newest)}`;
       throw pages.fault(page.id, found, "ascending keys", at);
     }
