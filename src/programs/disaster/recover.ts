@@ -11,8 +11,8 @@
  *
  * The previous data is kept, and is a valid data directory.
  */
-import { lstatSync } from "node:fs";
-import { relative, resolve } from "node:path";
+import { lstatSync, statSync } from "node:fs";
+import { dirname, relative, resolve } from "node:path";
 import { closing } from "#base";
 import { recordAfterDisaster } from "#fleet";
 import { CLUSTER_INCARNATION, confStateOf, writeMembership } from "#apply";
@@ -183,12 +183,16 @@ async function discardDraft(disk: Disk, plan: RecoveryPaths): Promise<void> {
 
 /**
  * Chooses where to keep the old files of a separate WAL directory. If that directory is a mount
- * point or symbolic link, they stay inside it, because a rename cannot cross file systems.
+ * point or symbolic link, they stay inside it, because a rename cannot cross file systems. They also
+ * do if its parent belongs to another user.
  */
 function planWal(place: SurvivorPaths): RecoveryMove["wal"] {
   if (place.walDirectory === undefined || innerPath(place) !== undefined) return undefined;
   const path = resolve(place.walDirectory);
-  return isMountPoint(path) || lstatSync(path).isSymbolicLink() ? "inside" : "beside";
+  const ownsParent = [0, statSync(dirname(path)).uid].includes(process.geteuid?.() ?? 0);
+  return ownsParent && !isMountPoint(path) && !lstatSync(path).isSymbolicLink()
+    ? "beside"
+    : "inside";
 }
 
 interface DraftOptions extends RecoverOptions {
