@@ -1,7 +1,17 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import {
+  chmodSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { test } from "node:test";
 import { noteLocation } from "#backup";
+import { pathsOf } from "#datadir";
 import { hostDisk, lockDirectory } from "#host";
 import { coverage } from "#lineage";
 import type { PeerAnswer } from "./ask-peers.ts";
@@ -228,3 +238,50 @@ test("holdfast disaster: nothing answers on the default directory → says only 
   await lock.release();
   assert.match(locked, /the process that uses \S+ does not answer/);
 });
+
+const AS_ROOT = { skip: process.getuid?.() === 0 ? false : "only root can become another user" };
+
+/** A member of user 12345, with a separate WAL directory, in a directory of root with `mode`. */
+async function memberOfService(t, mode) {
+  const root = temporary(t);
+  chmodSync(root, mode);
+  const [directory, walDirectory] = [`${root}/data`, `${root}/wal`];
+  await makeMember(directory, { walDirectory });
+  execFileSync("chown", ["-R", "12345:54321", directory, walDirectory]);
+  return { root, directory, words: ["recover", directory, "--wal-dir", walDirectory, "--yes"] };
+}
+
+for (const [place, mode] of [
+  ["can", 0o755],
+  ["cannot", 0o700],
+])
+  test(
+    `holdfast disaster recover: as root, where the member's user ${place} reach → that user owns all`,
+    AS_ROOT,
+    async (t) => {
+      const { root, words } = await memberOfService(t, mode);
+      const { code, stdout, stderr } = await disaster(...words);
+      assert.equal(code, 0, stdout + stderr);
+      assert.equal(process.geteuid(), 0);
+      const names = readdirSync(root, { recursive: true }).filter((name) =>
+        /^(data\/member|wal\/)/.test(name),
+      );
+      assert.ok(names.length > 5);
+      for (const name of names) assert.equal(statSync(`${root}/${name}`).uid, 12_345, name);
+    },
+  );
+
+test(
+  "holdfast disaster recover: as root, a link to a file of root → its content is not copied",
+  AS_ROOT,
+  async (t) => {
+    const { root, directory, words } = await memberOfService(t, 0o755);
+    writeFileSync(`${root}/secret`, "only for root", { mode: 0o600 });
+    const { revocations } = pathsOf(directory);
+    rmSync(revocations, { force: true });
+    symlinkSync(`${root}/secret`, revocations);
+    const { code, stderr } = await disaster(...words);
+    assert.equal(code, 1);
+    assert.match(stderr, /revocations.json \(EACCES\).* runs as uid 12345/);
+  },
+);

@@ -23,7 +23,13 @@ import {
   textFlag,
 } from "#cli";
 import { finishInterrupted, pathsOf } from "#datadir";
-import { DirectoryInUse, type DirectoryLock, explainFileError, hostDisk } from "#host";
+import {
+  asMemberUser,
+  DirectoryInUse,
+  type DirectoryLock,
+  explainFileError,
+  hostDisk,
+} from "#host";
 import { askOverNetwork, type AskPeer, askPeers } from "./ask-peers.ts";
 import { compareHashes } from "./compare-hashes.ts";
 import { readBackups } from "./read-backups.ts";
@@ -336,7 +342,8 @@ function readPlaces(directories: readonly string[], flags: Flags): SurvivorPaths
 
 async function inspect(wanted: readonly SurvivorPaths[], io: DisasterIo): Promise<number> {
   const survivors: Survivor[] = [];
-  for (const place of wanted) survivors.push(await inspectSurvivor(place));
+  for (const place of wanted)
+    survivors.push(await asMemberUser(place.directory, () => inspectSurvivor(place)));
   for (const survivor of survivors) io.stdout(`${survivorText(survivor)}\n`);
   const unfinished = survivors.find(({ isUnfinished }) => isUnfinished);
   if (unfinished !== undefined) {
@@ -393,14 +400,19 @@ async function withLocks(
 async function recoverOne(wanted: readonly SurvivorPaths[], io: DisasterIo): Promise<number> {
   for (const place of wanted) {
     const paths = pathsOf(place.directory, place.walDirectory);
-    if ((await finishInterrupted({ disk: hostDisk, paths })) !== "recovery") continue;
+    const finished = await asMemberUser(place.directory, async () =>
+      (await finishInterrupted({ disk: hostDisk, paths })) === "recovery"
+        ? readRecovered(place)
+        : undefined,
+    );
+    if (finished === undefined) continue;
     io.stdout(`The interrupted recovery of ${place.directory} is now finished.\n\n`);
-    return printRecovered(await readRecovered(place), io);
+    return printRecovered(finished, io);
   }
   const survivors: Survivor[] = [];
   for (const place of wanted) {
     io.stderr(`reading ${place.directory}\n`);
-    survivors.push(await readSurvivor(place));
+    survivors.push(await asMemberUser(place.directory, () => readSurvivor(place)));
   }
   const marked = survivors.find(isRecovered);
   if (marked !== undefined) {
@@ -412,7 +424,9 @@ async function recoverOne(wanted: readonly SurvivorPaths[], io: DisasterIo): Pro
   if (!chosen || !leftOut || verdict.refusals.length > 0) return refuse(survivors, verdict, io);
   io.stdout(`${survivorText(chosen)}\n${verdictText(verdict)}`);
   const onStep = progressPrinter(io);
-  const { recovered, text } = await recoverByConsent(chosen, { ...leftOut, onStep });
+  const { recovered, text } = await asMemberUser(chosen.directory, () =>
+    recoverByConsent(chosen, { ...leftOut, onStep }),
+  );
   return printRecovered(recovered, io, text);
 }
 

@@ -1,6 +1,7 @@
 /** Checks that the survivors have the same data at the highest revision that they all have. */
 import { openStoreReadOnly, scanInSlices } from "#backend";
 import { closing } from "#base";
+import { asMemberUser } from "#host";
 import { hashRows } from "#mvcc";
 import { pause, type Survivor } from "./survivor.ts";
 import {
@@ -34,7 +35,9 @@ export async function compareHashes(
   const compactRevision = Math.max(...trusted.map(({ store }) => store.compactRevision));
   const hashes = new Map<Survivor, number>();
   for (const survivor of trusted) {
-    const hash = await hashAt(survivor.storeDirectory as string, revision, compactRevision);
+    const hash = await asMemberUser(survivor.directory, () =>
+      hashAt(survivor.storeDirectory as string, revision, compactRevision),
+    );
     if (hash !== undefined) hashes.set(survivor, hash);
   }
   return new Set(hashes.values()).size < 2 ? undefined : { revision, hashes };

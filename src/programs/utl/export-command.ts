@@ -9,7 +9,14 @@ import {
   pathsOf,
   finishInterrupted,
 } from "#datadir";
-import { giveOwner, hostDisk, lockMemberDirectories, systemClock, systemTimers } from "#host";
+import {
+  asMemberUser,
+  giveOwner,
+  hostDisk,
+  lockMemberDirectories,
+  systemClock,
+  systemTimers,
+} from "#host";
 import type { UtlCommand } from "./types.ts";
 import { DATA_DIR_FLAG } from "./values.ts";
 
@@ -33,7 +40,7 @@ export const exportToEtcd: UtlCommand = {
     const paths = pathsOf(dataDirectory, walDirectory);
     const lock = await lockMemberDirectories({ dataDirectory, walDirectory });
     try {
-      await convert({ disk: hostDisk, paths }, io);
+      await asMemberUser(dataDirectory, () => convert({ disk: hostDisk, paths }, io));
     } finally {
       giveOwner(member, member);
       giveOwner(member, paths.wal);

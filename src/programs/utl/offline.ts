@@ -3,6 +3,7 @@ import { closing } from "#base";
 import { type Backend, openLmdbBackend, openStoreReadOnly } from "#backend";
 import { type DataDirectory, findDataDirectory, pathsOf, recordFormat } from "#datadir";
 import {
+  asMemberUser,
   DirectoryInUse,
   type DirectoryLock,
   giveOwner,
@@ -30,14 +31,20 @@ export interface OfflineOptions {
   readonly compresses?: boolean | undefined;
 }
 
+type Work<T> = (backend: Backend, paths: DataDirectory) => Promise<T>;
+
 /**
  * Runs `work` on the store while holding the directory lock. Throws CliError if there is no member
  * directory, and DirectoryInUse if the lock is not released within the timeout.
  */
-export async function withStore<T>(
+export function withStore<T>(options: OfflineOptions, io: CliOutput, work: Work<T>): Promise<T> {
+  return asMemberUser(options.dataDirectory, () => withLockedStore(options, io, work));
+}
+
+async function withLockedStore<T>(
   options: OfflineOptions,
   io: CliOutput,
-  work: (backend: Backend, paths: DataDirectory) => Promise<T>,
+  work: Work<T>,
 ): Promise<T> {
   const { dataDirectory, isReadOnly, compresses } = options;
   const { member } = pathsOf(dataDirectory);

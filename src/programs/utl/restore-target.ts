@@ -39,7 +39,9 @@ export async function withRestoreTarget<T>(
     throw isMissingFile ? error : explainFileError(error, dataDirectory);
   } finally {
     await lock.release();
-    for (const directory of directories) giveOwner(ownerModel, directory);
+    // The slash follows a data directory that is a link. Its owner is then that of the link's target.
+    for (const directory of directories)
+      giveOwner(ownerModel, directory === ownerModel ? `${directory}/` : directory);
   }
 }
 

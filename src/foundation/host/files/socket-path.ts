@@ -1,7 +1,8 @@
 /** Reaches unix sockets in directories whose paths are too long for a socket address. */
-import { closeSync, mkdtempSync, openSync, rmSync, symlinkSync } from "node:fs";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { resolve } from "node:path";
 import { IS_LINUX } from "#native";
+import { pinDirectory } from "./pinned-directory.ts";
 
 /** Longest unix socket path that is used directly. Linux allows 107 bytes, macOS 103. */
 const PATH_BYTES_MAX = 100;
@@ -15,12 +16,8 @@ export async function withSocketPath<T>(
   const path = `${directory}/${name}`;
   if (Buffer.byteLength(path) <= PATH_BYTES_MAX) return use(path);
   if (IS_LINUX) {
-    const descriptor = openSync(directory, "r");
-    try {
-      return await use(`/proc/self/fd/${descriptor}/${name}`);
-    } finally {
-      closeSync(descriptor);
-    }
+    using pinned = pinDirectory(`${directory}/`);
+    return await use(`${pinned.path}/${name}`);
   }
   // Use /tmp, because the path of the system's temporary directory is too long on macOS.
   const temporary = mkdtempSync("/tmp/holdfast-");
