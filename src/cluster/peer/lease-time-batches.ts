@@ -46,11 +46,15 @@ export class LeaseTimeBatches {
     this.#requests += 1;
     while (this.#waiting.length > 0) {
       const batch = this.#waiting.splice(0, QUERIES_MAX);
-      await this.#send(batch).catch((error: unknown) => {
-        for (const { reject } of batch) reject(error);
-      });
+      await this.#send(batch).catch((error: unknown) => this.#fail(batch, error));
     }
     this.#requests -= 1;
+  }
+
+  /** If the leader has failed, the waiting queries fail too, so that their callers try a new one. */
+  #fail(queries: readonly Query[], error: unknown): void {
+    const waiting = error === errors.LeaseNotFound ? [] : this.#waiting.splice(0);
+    for (const { reject } of [...queries, ...waiting]) reject(error);
   }
 
   async #send(batch: readonly Query[]): Promise<void> {
@@ -60,8 +64,10 @@ export class LeaseTimeBatches {
     if (response === undefined) {
       this.#singlesLeft = isTried ? SINGLE_QUERIES : this.#singlesLeft - ids.length;
       await Promise.all(
-        batch.map(({ leaseId, resolve, reject }) =>
-          this.#routes.one(leaseId).then(resolve, reject),
+        batch.map((query) =>
+          this.#routes
+            .one(query.leaseId)
+            .then(query.resolve, (error: unknown) => this.#fail([query], error)),
         ),
       );
       return;
