@@ -167,3 +167,19 @@ test("Range: sorted while memory is short → refused only if its result is larg
   assert.ok(Buffer.isBuffer(one));
   assert.equal(all, refusal.message);
 });
+
+test("Range: sorted by the versions of large overwritten records → takes a slice for every few", async () => {
+  const store = await openStore(new MemoryBackend(), { yieldToLoop: () => Promise.resolve() });
+  for (const bytes of [VALUE_BYTES, 1]) {
+    const tx = store.begin();
+    for (let at = 0; at < 200; at += 1) tx.put(`k${at}`, Buffer.alloc(bytes), 0n);
+    tx.end();
+  }
+  const old = { ...ALL, revision: 2, limit: 2, keysOnly: true };
+  for (const more of [{ sortTarget: SortTarget.VERSION }, { minCreateRevision: 3 }]) {
+    const task = startSelection(store, { ...old, ...more }, DEFAULT_APPLY_SETTINGS);
+    let slices = 1;
+    while (task.step?.() === undefined && slices < 1_000) slices += 1;
+    assert.ok(slices >= 10 && slices < 1_000, `${slices} slices`);
+  }
+});

@@ -6,7 +6,7 @@
 import { mergeSort, type Sliced, type WorkBudget } from "#base";
 import type { ByCreation, RangeQuery, RecordRef } from "#mvcc";
 import { keyValueValue, type RangeRequest, SortOrder, SortTarget } from "#wire";
-import { unitsToRead } from "./range-pages.ts";
+import { BYTES_PER_UNIT, unitsToRead } from "./range-pages.ts";
 
 /** Whether the query's records must be filtered or sorted before they form the response. */
 export function needsSelection(request: RangeRequest): boolean {
@@ -130,11 +130,12 @@ export class Selection {
 
   /** Adds the query's next record, and returns the work done in the units of a WorkBudget. */
   add(ref: RecordRef): number {
-    if (!isWanted(ref, this.#request)) return 1;
+    const units = !ref.isIndexed && this.reads(ref) ? 1 + ref.storedBytes() / BYTES_PER_UNIT : 1;
+    if (!isWanted(ref, this.#request)) return units;
     this.#matching += 1;
     const field = fieldOf(ref, this.#request.sortTarget);
     if (this.#last === undefined || this.#isBefore(field, this.#last)) this.#keep(ref, field);
-    return typeof field === "number" ? 1 : unitsToRead(field);
+    return typeof field === "number" ? units : unitsToRead(field);
   }
 
   /** Sorts the kept records, and drops those beyond the limit. */

@@ -102,10 +102,14 @@ export class LocatedRecord implements RecordRef {
   }
 
   sizeBytes(): number {
-    const { backend, index, keysOnly } = this.#source;
-    if (!keysOnly) return recordSize(backend, this.modRevision, this.#sub);
+    const { index, keysOnly } = this.#source;
+    if (!keysOnly) return this.storedBytes();
     if (!this.isIndexed) return this.read().length;
     return sizeKeyOnlyPair(index.slots.keyBytes(this.#slot), this, this.#lease);
+  }
+
+  storedBytes(): number {
+    return recordSize(this.#source.backend, this.modRevision, this.#sub);
   }
 
   read(isBorrowed = false): EncodedKeyValue {

@@ -67,6 +67,8 @@ export interface RecordRef {
   rowKey(): Buffer | undefined;
   /** Size of what `read` returns. */
   sizeBytes(): number;
+  /** Size of the stored record, with its value. */
+  storedBytes(): number;
   read(): EncodedKeyValue;
 }
 
