@@ -7,7 +7,7 @@
  */
 import { Code } from "#errors";
 import { type CallOrigin, LocalCall, type LocalReceiver, type MethodStats } from "#grpc";
-import type { PeerInfo, UnreadResponse } from "#io";
+import { type PeerInfo, UNREAD_DROPPED, type UnreadResponse } from "#io";
 import type { ServedMethod } from "#rpc";
 import type { Scheduler } from "#scheduler";
 import { InvalidJson, JsonReader } from "./json-reader.ts";
@@ -27,7 +27,6 @@ const UNARY_TEXT_MAX = 256 * 1024;
 const STREAM_TEXT_MAX = 16 * 1024 * 1024;
 /** Requests of a stream that are decoded in one event-loop iteration. */
 const REQUESTS_PER_SLICE = 64;
-const DROPPED = "holdfast: the member is near its memory limit, and dropped this unread response";
 
 export interface Target {
   readonly path: string;
@@ -94,7 +93,7 @@ export class JsonCall implements LocalReceiver, UnreadResponse {
 
   destroy(): void {
     this.cancel();
-    this.#output.finish(Code.UNAVAILABLE, DROPPED);
+    this.#output.finish(Code.UNAVAILABLE, UNREAD_DROPPED);
   }
 
   #clearBacklog(): void {

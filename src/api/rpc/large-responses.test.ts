@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEFAULT_APPLY_SETTINGS, startReadTxn, startSelection } from "#apply";
 import type { ByteWriter } from "#base";
-import { errors } from "#errors";
+import { Code, errors } from "#errors";
 import { MemoryBackend } from "#fakes/memory-backend";
 import type { UnreadResponse } from "#io";
 import { openStore } from "#mvcc";
@@ -139,7 +139,7 @@ test("Txn: puts with large previous values → encoded in slices too", async (t)
   assert.ok(chunks.mock.calls.every((call) => call.arguments[0].length < 2 * VALUE_BYTES));
 });
 
-test("Txn: a large response that the client does not read → can be dropped to free its memory", async () => {
+test("Txn: a large response that the client does not read → can be dropped, with an unknown outcome", async (t) => {
   const unread = new Set<UnreadResponse>();
   const rpc = await openFixture(100, { unread });
   const stream = rpc.stream("KV/Txn");
@@ -153,7 +153,9 @@ test("Txn: a large response that the client does not read → can be dropped to 
   }
   const [response] = unread;
   assert.ok(response.heldBytes > 10 * VALUE_BYTES);
+  const fail = t.mock.method(Call.prototype, "fail");
   response.destroy();
+  assert.equal(fail.mock.calls[0].arguments[0], Code.UNAVAILABLE);
   assert.equal(unread.size, 0);
 });
 

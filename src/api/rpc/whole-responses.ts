@@ -5,12 +5,12 @@
  */
 import { type ReadTxnOutcome, TXN_SLICE_BYTES } from "#apply";
 import { type ByteWriter, SlicedTask } from "#base";
-import { errors } from "#errors";
+import { Code } from "#errors";
 import type { ServerStream } from "#grpc";
+import { UNREAD_DROPPED } from "#io";
 import { encodePair, type PairList, sizeFramedPairs } from "#wire";
 import { attempt, type RpcContext } from "./context.ts";
 import { RANGE_BUFFER_BYTES } from "./range-buffers.ts";
-import { failCall } from "./status.ts";
 import { drive, type Read } from "./turns.ts";
 
 const SENT = Buffer.alloc(0);
@@ -62,7 +62,8 @@ function* sendInSlices({ writer, unread }: RpcContext, call: ServerStream, encod
   const rest = {
     peer: call.peer,
     heldBytes: lists.reduce((sum, { kvs }) => sum + sizeFramedPairs(kvs), outline.length),
-    destroy: () => failCall(call, errors.TooManyRequests),
+    // Not "too many requests", which says that the request had no effect.
+    destroy: () => call.fail(Code.UNAVAILABLE, UNREAD_DROPPED),
   };
   unread?.add(rest);
   call.atEnd(() => unread?.delete(rest));

@@ -63,6 +63,9 @@ export interface UnreadResponse {
   destroy(): void;
 }
 
+export const UNREAD_DROPPED =
+  "holdfast: the member is near its memory limit, and dropped this unread response";
+
 /** Handles one request. If the promise rejects, the client gets status 500. */
 export type HttpHandler = (request: HttpRequest) => Promise<HttpResponse>;
 

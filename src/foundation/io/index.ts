@@ -3,7 +3,7 @@ export type { Digest, Digests } from "./digest.ts";
 export type { Disk, OpenFile, ReadableFile } from "./disk.ts";
 export { type DiskSpaceFound, diskSpaceOf, DiskTooFull } from "./disk-space.ts";
 export type { Entropy } from "./entropy.ts";
-export { plainResponse } from "./http.ts";
+export { plainResponse, UNREAD_DROPPED } from "./http.ts";
 export type {
   HttpChannel,
   HttpHandler,
