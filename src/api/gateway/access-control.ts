@@ -18,7 +18,7 @@ export function withAccessControl(options: AccessOptions, handler: HttpHandler):
       const advice = "Add it to --host-whitelist, or use TLS. This prevents DNS rebinding attacks.";
       return plainResponse(421, `The Host header ${host} is not recognized. ${advice}\n`);
     }
-    const origin = request.headers["origin"];
+    const origin = request.headers["origin"] ?? unstatedOrigin(request);
     const isAllowed = origins === undefined || origins.has(origin?.toLowerCase() ?? "");
     // Withholding the response is not enough: a browser sends a simple POST, or opens a WebSocket,
     // without asking the server first.
@@ -50,6 +50,17 @@ function corsHeaders(origin: string): Record<string, string> {
     "Access-Control-Allow-Methods": "POST, GET, OPTIONS, PUT, DELETE",
     "Access-Control-Allow-Origin": origin,
   };
+}
+
+/**
+ * A page's GET to its own site has no Origin, and only the v2 API returns keys for a GET. Scripts
+ * can neither remove Accept-Language, nor send Sec-Fetch-Mode to a DNS name without TLS. etcd's
+ * client libraries send neither, and Node's fetch sends both.
+ */
+function unstatedOrigin({ path, headers, peer }: HttpRequest): string | undefined {
+  if (peer.isTls || !path.startsWith("/v2/")) return undefined;
+  const isBrowser = "accept-language" in headers && !("sec-fetch-mode" in headers);
+  return isBrowser ? `http://${headers["host"]}` : undefined;
 }
 
 function hostNameOf({ headers }: HttpRequest): string {

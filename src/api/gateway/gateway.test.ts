@@ -245,6 +245,27 @@ test("access control: no --cors → no web page reaches the handler, even by DNS
   }
 });
 
+test("access control: a page reads v2 keys from its own DNS name → refused, but not other clients", async () => {
+  const statusOf = async (path, headers, corsOrigins = []) => {
+    const handler = withAccessControl({ corsOrigins, hostWhitelist: ["*"] }, async () => ({
+      status: 204,
+      headers: {},
+      body: "",
+    }));
+    return (await handler(requestOf(path, { method: "GET", headers }))).status;
+  };
+  const page = { host: "x.example:2379", "accept-language": "" };
+  assert.equal(await statusOf("/v2/keys/a", page), 403);
+  assert.equal(await statusOf("/v2/keys/a", page, ["http://x.example:2379"]), 204);
+  assert.equal(await statusOf("/metrics", page), 204);
+  for (const headers of [
+    { host: page.host },
+    { ...page, "sec-fetch-mode": "cors" },
+    { ...page, host: "10.0.0.1:2379" },
+  ])
+    assert.equal(await statusOf("/v2/keys/a", headers), 204, JSON.stringify(headers));
+});
+
 test("gateway: a short call counts as gone when its client leaves, and not by a timeout of 0", () => {
   let call: ServerStream | undefined;
   let hasLeft = false;
