@@ -4,6 +4,7 @@ export {
   type ClusterReader,
   listByFirst,
   listByMajority,
+  QUORUM_MS,
   waitingMembers,
 } from "./list-members.ts";
 export { pollCluster } from "./poll.ts";

@@ -118,17 +118,21 @@ export async function listByFirst(client: Client, timeoutMs: number): Promise<Me
   });
 }
 
+/** How long a report waits for a quorum's list, since it must also be quick without a quorum. */
+export const QUORUM_MS = 500;
+
 /**
  * Lists the members with a linearizable read, because a partitioned member may respond first with a
- * stale list. Falls back to `listByFirst` without a quorum.
+ * stale list. Falls back to `listByFirst` if no quorum responds within `quorumMs`.
  */
 export async function listByMajority(
   client: Client,
   timeoutMs: number,
+  quorumMs = timeoutMs,
 ): Promise<MemberListResponse> {
   const known = listByFirst(client, timeoutMs);
   known.catch(() => undefined);
-  return await firstList(client, timeoutMs, true).catch(() => known);
+  return await firstList(client, Math.min(quorumMs, timeoutMs), true).catch(() => known);
 }
 
 /** The reasons on /health of a member that has no leader, or whose leader confirms no read. */

@@ -8,7 +8,8 @@ import {
   type ClusterLoad,
   type ClusterReader,
   isDetailsUrl,
-  listByFirst,
+  listByMajority,
+  QUORUM_MS,
   type LoadQuery,
   pollCluster,
   pollLoad,
@@ -280,7 +281,7 @@ export class Monitor {
     return {
       minor: ETCDCTL_MINOR,
       timeoutMs: MEMBER_TIMEOUT_MS,
-      list: () => listByFirst(client, MEMBER_TIMEOUT_MS).catch(record),
+      list: () => listByMajority(client, MEMBER_TIMEOUT_MS, QUORUM_MS).catch(record),
       get: async (url) => (await this.#get(url)).body,
       status: async (endpoint) => {
         const status = await client.at(endpoint).status(options).catch(record);

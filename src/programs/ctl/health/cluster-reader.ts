@@ -3,7 +3,7 @@ import type { Client } from "#client";
 import type { Context } from "../context.ts";
 import { httpGet } from "#cli/http-get";
 import { tlsOf } from "#cli/open-client";
-import { type ClusterReader, isDetailsUrl, listByFirst } from "#health-report";
+import { type ClusterReader, isDetailsUrl, listByMajority, QUORUM_MS } from "#health-report";
 
 /** Creates a ClusterReader. `timeoutMs` applies to each member separately. */
 export function clusterReaderOf(
@@ -16,7 +16,7 @@ export function clusterReaderOf(
   return {
     minor: context.minor,
     timeoutMs,
-    list: () => listByFirst(client, timeoutMs),
+    list: () => listByMajority(client, timeoutMs, QUORUM_MS),
     get: async (url) => {
       const headers = isDetailsUrl(url) ? client.credentialHeaders(url) : {};
       return (await httpGet(url, { tls, timeoutMs, headers })).body;
