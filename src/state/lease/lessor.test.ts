@@ -43,9 +43,9 @@ test("Lessor.startRevoke: deletes the row, but the lease stays visible until fin
   grant(lessor, 1n, 60);
   assert.equal(lessor.startRevoke(1n), true);
   assert.deepEqual(backend.scan("lease", Buffer.alloc(0), undefined, 10), []);
-  assert.deepEqual(lessor.list(), [1n]);
+  assert.deepEqual(lessor.list(0), [1n]);
   lessor.finishRevoke(1n);
-  assert.deepEqual(lessor.list(), []);
+  assert.deepEqual(lessor.list(0), []);
   assert.equal(lessor.startRevoke(1n), false);
 });
 
@@ -90,11 +90,11 @@ test("Lessor.list: orders leases by expiry (LE-06)", () => {
   ] as const) {
     grant(lessor, id, ttl);
   }
-  lessor.expired(0, 10);
+  assert.deepEqual(lessor.list(0), [2n, 4n, 3n, 1n], "just after their grants");
   lessor.renew(2n, 15_000 - 6_000);
-  assert.deepEqual(lessor.list(), [4n, 2n, 3n, 1n]);
+  assert.deepEqual(lessor.list(0), [4n, 2n, 3n, 1n]);
   lessor.demote();
-  assert.deepEqual(lessor.list(), [1n, 2n, 3n, 4n]);
+  assert.deepEqual(lessor.list(0), [1n, 2n, 3n, 4n]);
 });
 
 test("Lessor.expired: returns leases in batches, and again if they were not revoked (LE-08)", () => {

@@ -137,7 +137,8 @@ class StoredLessor implements Lessor {
     return { ttlSeconds, grantedTtlSeconds };
   }
 
-  list(): bigint[] {
+  list(nowMs: number): bigint[] {
+    if (this.isPrimary) this.#deadlines.startFresh(nowMs);
     const leases = [...this.#leases.values()];
     leases.sort((a, b) => (a.expiryMs === b.expiryMs ? idOrder(a, b) : a.expiryMs - b.expiryMs));
     return leases.map((lease) => lease.id);

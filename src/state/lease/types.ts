@@ -58,7 +58,7 @@ export interface LeaseClock {
   /** The lease's remaining and granted TTL, or undefined if there is no such lease. */
   timeToLive(id: bigint, nowMs: number): LeaseTimeToLive | undefined;
   /** All lease IDs, earliest expiry first (LE-06). */
-  list(): bigint[];
+  list(nowMs: number): bigint[];
   /**
    * Returns at most `limit` expired leases, for which the caller proposes revocations. One that
    * still exists REVOKE_RETRY_MS later is returned again (LE-08). Also starts the deadlines of

@@ -58,7 +58,7 @@ export const TABLES: Readonly<Record<string, Table>> = {
     noun: "lease",
     takesPrefix: true,
     *rows({ store, machine: { stored } }, span) {
-      for (const lease of stored.leases.list()) {
+      for (const lease of stored.leases.list(0)) {
         const keys = store.leasedKeys(lease)?.sort() ?? [];
         if (span.to !== "" && !keys.some((key) => isIn(span, key))) continue;
         const id = idText(lease) ?? "0";

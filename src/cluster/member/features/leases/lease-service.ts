@@ -83,7 +83,8 @@ export class LeaseService implements MemberLeases {
   }
 
   list(): bigint[] {
-    return this.#options.state.current.lessor.list();
+    const { state, clock } = this.#options;
+    return state.current.lessor.list(clock.monotonicMs());
   }
 
   newId(): bigint {
