@@ -102,8 +102,8 @@ function permissionAdvice(existing: string): string {
   if (stats.uid === uid) return `${found}: run chmod u+rwX ${culprit}`;
   // Do not suggest chown on this very path: it may be a system directory such as /var/lib.
   return (
-    `${found}: run as its owner, or give this user the files that it needs ` +
-    `(chown -R ${uid} <directory>), creating the directory first if it is missing`
+    `${found}: run as its owner, with sudo -u. Or, if no service runs as that owner, give this ` +
+    `user the files (chown -R ${uid} <directory>), creating the directory first if it is missing`
   );
 }
 
