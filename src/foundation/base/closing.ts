@@ -1,5 +1,5 @@
 /** Runs `use` on the opened resource, and then closes the resource, even if `use` fails. */
-export async function closing<R extends { close(): Promise<void> }, T>(
+export async function closing<R extends { close(): Promise<void> | void }, T>(
   opening: R | Promise<R>,
   use: (resource: R) => Promise<T> | T,
 ): Promise<T> {

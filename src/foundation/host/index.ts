@@ -39,7 +39,7 @@ export {
 export { isMountPoint } from "./files/mounts.ts";
 export { sha256OfFile } from "./files/hash-file.ts";
 export { asMemberUser, giveOwner } from "./files/owner.ts";
-export { pinDirectory } from "./files/pinned-directory.ts";
+export { forEachEntry, pinDirectory } from "./files/pinned-directory.ts";
 export { IS_LINUX } from "#native";
 export { freeYoungBuffers } from "./process/free-young-buffers.ts";
 export { openProcessMemory, youngMemory } from "./process/process-memory.ts";

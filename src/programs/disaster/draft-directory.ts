@@ -8,8 +8,8 @@
  */
 import { lstatSync, mkdirSync, readdirSync } from "node:fs";
 import { rmdirSync, rmSync, statSync, unlinkSync } from "node:fs";
-import { codeOf } from "#base";
-import { giveOwner, IS_LINUX, pinDirectory } from "#host";
+import { closing, codeOf } from "#base";
+import { forEachEntry, giveOwner, IS_LINUX, pinDirectory } from "#host";
 
 const IS_ROOT_ON_LINUX = IS_LINUX && process.geteuid?.() === 0;
 
@@ -22,19 +22,20 @@ export async function buildDraft<T>(
   const path = `${parent}/${name}`;
   if (!IS_ROOT_ON_LINUX || statSync(parent).uid === 0) return build(path);
   mkdirSync(path, 0o700);
-  using pinned = pinDirectory(path);
-  const { uid, mode } = statSync(pinned.path);
-  if (uid !== 0 || (mode & 0o077) !== 0 || readdirSync(pinned.path).length > 0) {
-    throw new Error(
-      `nothing was changed, because other users can reach the new directory ${path}; run this ` +
-        `command as the owner of ${parent}`,
-    );
-  }
-  // A restore syncs the parent of its directory, which /proc would refuse.
-  const result = await build(`${pinned.path}/.`);
-  // This changes the directory itself last, and nobody else can enter it until then.
-  giveOwner(parent, `${pinned.path}/`);
-  return result;
+  return closing(pinDirectory(path), async (pinned) => {
+    const { uid, mode } = statSync(pinned.path);
+    if (uid !== 0 || (mode & 0o077) !== 0 || readdirSync(pinned.path).length > 0) {
+      throw new Error(
+        `nothing was changed, because other users can reach the new directory ${path}; run this ` +
+          `command as the owner of ${parent}`,
+      );
+    }
+    // A restore syncs the parent of its directory, which /proc would refuse.
+    const result = await build(`${pinned.path}/.`);
+    // This changes the directory itself last, and nobody else can enter it until then.
+    giveOwner(parent, `${pinned.path}/`);
+    return result;
+  });
 }
 
 /** Removes a draft, if it exists. Follows no symbolic link, even one that appears meanwhile. */
@@ -50,7 +51,6 @@ export function removeDraft(path: string): void {
 
 function removeTree(path: string): void {
   if (!lstatSync(path).isDirectory()) return unlinkSync(path);
-  using pinned = pinDirectory(path);
-  for (const name of readdirSync(pinned.path)) removeDraft(`${pinned.path}/${name}`);
+  forEachEntry(path, removeDraft);
   rmdirSync(path);
 }

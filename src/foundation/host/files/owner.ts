@@ -2,11 +2,11 @@
  * For commands that root runs on the files of a service. The service must be able to open what they
  * create, and its user must not gain root's rights by replacing a file with a symbolic link.
  */
-import { existsSync, lchownSync, lstatSync, readdirSync, realpathSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, lchownSync, lstatSync, realpathSync, statSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { DATA_NAMES } from "#io";
 import { explainFileError } from "./file-error.ts";
-import { pinDirectory } from "./pinned-directory.ts";
+import { forEachEntry } from "./pinned-directory.ts";
 
 /**
  * Runs `work` with the rights of the member's user, if this process is root. The whole process has
@@ -59,10 +59,9 @@ export function giveOwner(model: string, target: string): void {
 function giveTo(path: string, uid: number, gid: number): void {
   const found = lstatSync(path);
   if (found.isDirectory()) {
-    using directory = pinDirectory(path);
-    for (const name of readdirSync(directory.path)) {
-      if (name !== DATA_NAMES.lostAndFound) giveTo(join(directory.path, name), uid, gid);
-    }
+    forEachEntry(path, (entry) => {
+      if (basename(entry) !== DATA_NAMES.lostAndFound) giveTo(entry, uid, gid);
+    });
   }
   if (found.isSymbolicLink() || (found.uid === uid && found.gid === gid)) return;
   lchownSync(path, uid, gid);

@@ -1,6 +1,7 @@
 /** Reaches unix sockets in directories whose paths are too long for a socket address. */
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { resolve } from "node:path";
+import { closing } from "#base";
 import { IS_LINUX } from "#native";
 import { pinDirectory } from "./pinned-directory.ts";
 
@@ -16,8 +17,7 @@ export async function withSocketPath<T>(
   const path = `${directory}/${name}`;
   if (Buffer.byteLength(path) <= PATH_BYTES_MAX) return use(path);
   if (IS_LINUX) {
-    using pinned = pinDirectory(`${directory}/`);
-    return await use(`${pinned.path}/${name}`);
+    return closing(pinDirectory(`${directory}/`), (pinned) => use(`${pinned.path}/${name}`));
   }
   // Use /tmp, because the path of the system's temporary directory is too long on macOS.
   const temporary = mkdtempSync("/tmp/holdfast-");
