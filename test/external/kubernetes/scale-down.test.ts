@@ -23,23 +23,42 @@ function group(name: string): object {
 }
 
 /** The API's objects by path. `pods` has an R for each ready pod, and a dash for the others. */
-function objectsOf(pods: string, args: readonly string[] = []): Record<string, object> {
+function objectsOf(pods: string): Record<string, object> {
   const ready = pods.split("").map((state, ordinal): [string, object] => {
     const conditions = [{ type: "Ready", status: state === "R" ? "True" : "False" }];
     const pod = { apiVersion: "v1", kind: "Pod", status: { conditions } };
     return [`/api/v1/namespaces/default/pods/holdfast-${ordinal}`, pod];
   });
-  const spec = { replicas: pods.length, template: { spec: { containers: [{ args }] } } };
+  const spec = { replicas: pods.length };
   const set = { apiVersion: "apps/v1", kind: "StatefulSet", spec };
   return {
     "/version": { major: "1", minor: "33", gitVersion: "v1.33.0" },
     "/api": { kind: "APIVersions", versions: ["v1"] },
     "/apis": { kind: "APIGroupList", groups: ["apps", "policy"].map(group) },
-    "/api/v1": resources("v1", "ConfigMap", "Pod", "Secret", "Service"),
+    "/api/v1": resources("v1", "ConfigMap", "PersistentVolumeClaim", "Pod", "Secret", "Service"),
     "/apis/policy/v1": resources("policy/v1", "PodDisruptionBudget"),
     "/apis/apps/v1": resources("apps/v1", "StatefulSet"),
     "/apis/apps/v1/namespaces/default/statefulsets/holdfast": set,
     ...Object.fromEntries(ready),
+  };
+}
+
+/** What is left without a StatefulSet: the claims of `ordinals`, and perhaps the chart's record. */
+function leftovers(ordinals, hasRecord = false) {
+  const names = [...ordinals.map((at) => `data-holdfast-${at}`), "data-holdfast-other-0", "7"];
+  const listOf = (kind, items) => ({ apiVersion: "v1", kind: `${kind}List`, items });
+  const core = "/api/v1/namespaces/default";
+  return {
+    ...objectsOf(""),
+    "/apis/apps/v1/namespaces/default/statefulsets/holdfast": undefined,
+    [`${core}/persistentvolumeclaims`]: listOf(
+      "PersistentVolumeClaim",
+      names.map((name) => ({ metadata: { name } })),
+    ),
+    [`${core}/secrets`]: listOf("Secret", []),
+    [`${core}/secrets/holdfast-compacts-for-space`]: hasRecord
+      ? { apiVersion: "v1", kind: "Secret" }
+      : undefined,
   };
 }
 
@@ -67,15 +86,48 @@ async function renderer(t: TestContext) {
   };
 }
 
-test("chart: an upgrade → compacts for space only if the cluster did before", {
+test("chart: compacts for space → on new volumes, and on those that began so", {
   skip,
 }, async (t) => {
   const render = await renderer(t);
-  const flag = "--auto-compaction-mode=space";
-  for (const args of [["agent"], ["agent", flag]]) {
-    const { code, stdout, stderr } = await render(objectsOf("RRR", args), "--is-upgrade");
+  const restore = "--set=backup.claimName=b,backup.restore=true";
+  for (const [ordinals, hasRecord, args, compacts] of [
+    [[], false, [], true],
+    [[], false, ["--is-upgrade", restore], true],
+    [[0, 1, 2], true, [], true],
+    [[0, 1, 2], true, ["--is-upgrade"], true],
+    [[0, 1, 2], false, [], false],
+    [[0, 1, 2], false, ["--is-upgrade", restore], false],
+  ]) {
+    const { code, stdout, stderr } = await render(leftovers(ordinals, hasRecord), ...args);
     assert.equal(code, 0, stderr);
-    assert.equal(stdout.includes(flag), args.includes(flag));
+    assert.deepEqual(
+      [
+        stdout.includes("--auto-compaction-mode=space"),
+        stdout.includes("name: holdfast-compacts-for-space"),
+      ],
+      [compacts, compacts && !hasRecord],
+      JSON.stringify([ordinals, hasRecord, args]),
+    );
+  }
+});
+
+test("chart: a retention without a mode → refused if the cluster compacts for space", {
+  skip,
+}, async (t) => {
+  const render = await renderer(t);
+  const retention = "--auto-compaction-retention=1h";
+  for (const [hasRecord, flags, complaint] of [
+    [true, retention, /would delete all older history/],
+    [true, `${retention},--auto-compaction-mode=space`, /^$/],
+    [false, retention, /^$/],
+  ]) {
+    const { stderr } = await render(
+      leftovers([0, 1, 2], hasRecord),
+      "--is-upgrade",
+      `--set=extraArgs={${flags}}`,
+    );
+    assert.match(stderr, complaint);
   }
 });
 

@@ -57,18 +57,23 @@
 {{- end -}}
 
 {{/*
-"true" for a new or restored cluster, and for one that compacts for space already: an upgrade must
-delete no history that was kept before. Compaction flags in extraArgs replace the chart's.
+"true" for a cluster on new volumes, and for one that began so: an upgrade must delete no history that
+was kept before. A Secret records that, because it stays with the volumes if the StatefulSet or the
+release is deleted. Compaction flags in extraArgs replace the chart's.
 */}}
 {{- define "holdfast.compactsForSpace" -}}
-{{- if not (contains "-auto-compaction-" (join " " .Values.extraArgs)) -}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "holdfast.name" .) -}}
-{{- if $running -}}
-{{- if has "--auto-compaction-mode=space" (first $running.spec.template.spec.containers).args }}true{{ end -}}
-{{- else if or .Release.IsInstall .Values.backup.restore -}}
-true
+{{- $extra := join " " .Values.extraArgs -}}
+{{- $didBefore := lookup "v1" "Secret" .Release.Namespace (include "holdfast.spaceSecret" .) -}}
+{{- if not (contains "-auto-compaction-" $extra) -}}
+{{- $isNew := and (or .Release.IsInstall .Values.backup.restore) (not (include "holdfast.claimOrdinals" . | fromYamlArray)) -}}
+{{- if or $didBefore $isNew }}true{{ end -}}
+{{- else if and $didBefore (not (contains "-auto-compaction-mode" $extra)) -}}
+{{- fail "extraArgs has --auto-compaction-retention without a mode, which would delete all older history; add --auto-compaction-mode=space to keep at least that much, or --auto-compaction-mode=periodic to keep only that much" -}}
 {{- end -}}
 {{- end -}}
+
+{{- define "holdfast.spaceSecret" -}}
+{{- include "holdfast.name" . }}-compacts-for-space
 {{- end -}}
 
 {{- define "holdfast.checkExtraArgs" -}}

@@ -27,3 +27,14 @@ ready, there is no quorum to lose. Where `lookup` does not work, as in `helm tem
 {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{/* The ordinals of the pods whose volume claims exist, as a YAML list. */}}
+{{- define "holdfast.claimOrdinals" -}}
+{{- $prefix := printf "data-%s-" (include "holdfast.name" .) -}}
+{{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items -}}
+{{- $ordinal := trimPrefix $prefix .metadata.name -}}
+{{- if and (hasPrefix $prefix .metadata.name) (regexMatch "^[0-9]+$" $ordinal) (not .metadata.deletionTimestamp) }}
+- {{ $ordinal }}
+{{- end -}}
+{{- end -}}
+{{- end -}}
