@@ -146,3 +146,16 @@ test("chart: fewer replicas → refused unless most of the ready pods stay", { s
     assert.match(stderr, complaint, pods);
   }
 });
+
+test("chart: new volumes for all replicas, beside older claims → refused", { skip }, async (t) => {
+  const render = await renderer(t);
+  for (const [ordinals, replicas, complaint] of [
+    [[1, 2], 1, /beside the volumes of an earlier one \(data-holdfast-1, data-holdfast-2\)/],
+    [[1, 2], 3, /^$/],
+    [[0, 1, 2], 1, /^$/],
+    [[], 1, /^$/],
+  ]) {
+    const { stderr } = await render(leftovers(ordinals), `--set=replicas=${replicas}`);
+    assert.match(stderr, complaint);
+  }
+});

@@ -38,3 +38,20 @@ ready, there is no quorum to lose. Where `lookup` does not work, as in `helm tem
 {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{/*
+Refuses to create a cluster beside the volumes of an earlier one. Scaling up would start both, behind
+one Service. A restored cluster replaces the earlier one.
+*/}}
+{{- define "holdfast.checkLeftClaims" -}}
+{{- $ordinals := include "holdfast.claimOrdinals" . | fromYamlArray -}}
+{{- $left := list -}}
+{{- range $ordinals -}}
+{{- if ge (int .) (int $.Values.replicas) -}}
+{{- $left = append $left (printf "data-%s-%d" (include "holdfast.name" $) (int .)) -}}
+{{- end -}}
+{{- end -}}
+{{- if and $left (eq (len $left) (len $ordinals)) (not .Values.backup.restore) -}}
+{{- fail (printf "replicas=%d would create a new cluster beside the volumes of an earlier one (%s); raise replicas to use their data, or delete those claims" (int .Values.replicas) (join ", " $left)) -}}
+{{- end -}}
+{{- end -}}

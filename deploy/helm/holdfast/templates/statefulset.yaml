@@ -24,6 +24,7 @@
 {{- $snapshot := include "holdfast.snapshotPath" . -}}
 {{- include "holdfast.checkExtraArgs" . -}}
 {{- include "holdfast.checkScaleDown" . -}}
+{{- include "holdfast.checkLeftClaims" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
