@@ -34,7 +34,22 @@ export async function keepDataOf(
     host.start();
   }
   await cluster.run(MEETING_MS);
-  const kept = await new Operator(world).keep(hosts.filter(({ node }) => side.includes(node)));
+  const own = hosts.filter(({ node }) => side.includes(node));
+  let kept = await new Operator(world).keep(own);
+  // With strict protection, a majority waits for a voter of the other side. The command then refers
+  // to their logs, which advise this restart.
+  const waiting = hosts.filter(({ node }) =>
+    node.member?.faults().some(({ state }) => state === "rollback-check-pending"),
+  );
+  if (kept === undefined && waiting.length > 0) {
+    for (const host of waiting) {
+      host.crash();
+      host.node.detects = true;
+      host.start();
+    }
+    await cluster.run(MEETING_MS);
+    kept = await new Operator(world).keep(own);
+  }
   assert.ok(kept !== undefined, `the command is refused\n${cluster.trace.last(5, /operator:/)}`);
   const votes = ({ member }: ClusterNode): boolean =>
     member !== undefined &&

@@ -86,8 +86,6 @@ interface Strike {
 
 export interface StartOptions {
   readonly forceNewCluster?: boolean;
-  /** Start with --rollback-protection=detect, whatever the cluster's settings say. */
-  readonly detects?: boolean;
   /** A fleet agent runs the member, and restarts it once it has been replaced. */
   readonly agent?: { onReplaced(): void };
   /** The supervisor of a member without an agent, which stops and restarts the member itself. */
@@ -128,6 +126,8 @@ export class ClusterNode {
   startMode: (() => Promise<StartMode>) | undefined;
   /** The other members' peer URLs in this host's --initial-cluster. */
   listedUrls: readonly string[] = [];
+  /** Starts with --rollback-protection=detect, whatever the cluster's settings say. */
+  detects = false;
   /** This host has lost its whole disk at least once. */
   wasWiped = false;
   /** This host's disk was rolled back to an older image. */
@@ -263,7 +263,7 @@ export class ClusterNode {
       ...(options.supervisor && { place: { runner: "process", isFleet: false } }),
       serverVersion: "3.7.1",
       progressIntervalMs: this.#context.progressIntervalMs,
-      settings: options.detects === true ? { ...settings, rollbackProtection: "detect" } : settings,
+      settings: this.detects ? { ...settings, rollbackProtection: "detect" } : settings,
       disk,
       clock: process,
       timers: process,

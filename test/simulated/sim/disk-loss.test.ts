@@ -11,8 +11,9 @@ const FIRST = Number(process.env["SIM_FIRST"] ?? process.env["SEED"] ?? 1);
  * Seed 236: a survivor's forwarded write was applied in the new cluster.
  * Seeds 247, 482, 952: the same, when that write was the survivor's first message.
  * Seed 188505539: a member that an operator had moved followed the leader that it had just left.
+ * Seed 1109: with strict protection, the side to keep waits for a voter of the other side.
  */
-const REGRESSIONS = [105, 236, 247, 482, 952, 188505539];
+const REGRESSIONS = [105, 236, 247, 482, 952, 1109, 188505539];
 
 for (const seed of [...REGRESSIONS, ...Array.from({ length: SEEDS }, (_, at) => FIRST + at)]) {
   test(`sim: disks are wiped, seed ${seed} → data is discarded only on an operator's command`, async (t) => {

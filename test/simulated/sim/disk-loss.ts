@@ -191,7 +191,9 @@ class DiskLossRun {
       for (const node of this.#saying("rollback-check-pending")) {
         cluster.note(`an operator restarts ${node.host} without strict rollback protection`);
         node.crash();
-        await this.#start(node, { detects: true });
+        node.detects = true;
+        await this.#start(node);
+        node.detects = false;
       }
       await this.#settle();
     }
