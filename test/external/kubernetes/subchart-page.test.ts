@@ -57,7 +57,7 @@ test("subchart page: a parent chart under a real kubelet", { skip: whyNoNode() }
     await setValues(withTls);
     await node.sh(page("Install"));
     first = await secrets();
-    const keys = ["app-password", "cluster.secret", "root-password", "token.key"];
+    const keys = ["app-password", "cluster.secret", "mode", "root-password", "token.key"];
     assert.deepEqual(Object.keys(first).sort(), keys);
 
     await node.sh(
@@ -139,7 +139,12 @@ test("subchart page: a parent chart under a real kubelet", { skip: whyNoNode() }
       kubectl config set-context --current --namespace plain
       kubectl get service shop-etcd`);
     const generated = await secrets();
-    assert.deepEqual(Object.keys(generated).sort(), ["app-password", "root-password", "token.key"]);
+    assert.deepEqual(Object.keys(generated).sort(), [
+      "app-password",
+      "mode",
+      "root-password",
+      "token.key",
+    ]);
     await node.sh(ctl(`${as("app", generated["app-password"])} get /app/started`));
     await refuses(ctl("put /app/started no"), STRANGER);
     await node.sh(page("Uninstall"));
