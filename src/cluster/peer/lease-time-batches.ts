@@ -51,7 +51,7 @@ export class LeaseTimeBatches {
     this.#requests -= 1;
   }
 
-  /** If the leader has failed, the waiting queries fail too, so that their callers try a new one. */
+  /** If the leader has failed, the waiting queries fail too, so their callers try a new one. */
   #fail(queries: readonly Query[], error: unknown): void {
     const waiting = error === errors.LeaseNotFound ? [] : this.#waiting.splice(0);
     for (const { reject } of [...queries, ...waiting]) reject(error);

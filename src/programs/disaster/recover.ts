@@ -183,8 +183,8 @@ async function discardDraft(disk: Disk, plan: RecoveryPaths): Promise<void> {
 
 /**
  * Chooses where to keep the old files of a separate WAL directory. If that directory is a mount
- * point or symbolic link, they stay inside it, because a rename cannot cross file systems. They also
- * do if its parent belongs to another user.
+ * point or symbolic link, they stay inside it, because a rename cannot cross file systems. They
+ * also do if its parent belongs to another user.
  */
 function planWal(place: SurvivorPaths): RecoveryMove["wal"] {
   if (place.walDirectory === undefined || innerPath(place) !== undefined) return undefined;

@@ -39,7 +39,7 @@ export async function withRestoreTarget<T>(
     throw isMissingFile ? error : explainFileError(error, dataDirectory);
   } finally {
     await lock.release();
-    // The slash follows a data directory that is a link. Its owner is then that of the link's target.
+    // The slash follows a data directory that is a symbolic link.
     for (const directory of directories)
       giveOwner(ownerModel, directory === ownerModel ? `${directory}/` : directory);
   }

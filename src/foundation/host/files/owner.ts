@@ -10,8 +10,8 @@ import { forEachEntry } from "./pinned-directory.ts";
 
 /**
  * Runs `work` with the rights of the member's user, if this process is root. The whole process has
- * those rights meanwhile. It stays root if that user could not run the member, as with a copy of its
- * directory in /root; `work` must therefore still call `giveOwner`.
+ * those rights meanwhile. It stays root if that user could not run the member, as with a copy of
+ * its directory in /root; `work` must therefore still call `giveOwner`.
  */
 export async function asMemberUser<T>(dataDirectory: string, work: () => Promise<T>): Promise<T> {
   const member = join(dataDirectory, DATA_NAMES.member);
