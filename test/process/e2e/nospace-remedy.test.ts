@@ -129,7 +129,8 @@ test("NOSPACE from a key index of 96 MiB, twice: delete and compact → the use 
   const limitBytes = 384 * 1024 * 1024;
   const cluster = await ProcessCluster.start("holdfast", {
     members: 1,
-    flags: [`--memory-limit=${limitBytes}`],
+    // Requests time out after two election timeouts. A busy machine needs longer to write 96 MiB.
+    flags: [`--memory-limit=${limitBytes}`, "--election-timeout=25000"],
     env: LAUNCHER_ENV,
   });
   t.after(() => cluster.dispose());
@@ -138,9 +139,9 @@ test("NOSPACE from a key index of 96 MiB, twice: delete and compact → the use 
   // The first round's tombstones are still in the index during the second.
   for (const round of ["first", "second"]) {
     await fill(client, round);
-    const { header } = await client.must(METHODS.deleteRange, junk);
-    const compaction = { revision: header.revision, physical: true };
-    assert.ok((await client.call(METHODS.compact, compaction, { deadlineMs: 60_000 })).ok);
+    const patient = { deadlineMs: 60_000 };
+    const { header } = await client.must(METHODS.deleteRange, junk, patient);
+    await client.must(METHODS.compact, { revision: header.revision, physical: true }, patient);
     await poll("no alarm", async () => (await client.must(METHODS.alarm, {})).alarms.length === 0);
     await poll(`the use falls below 70 % of the limit after the ${round} round`, async () => {
       const { body } = await http(`${member.clientUrl}/metrics`);
