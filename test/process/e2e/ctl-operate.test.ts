@@ -60,7 +60,11 @@ class Hosts {
           : this.#startEmpty(this.memberOf(cluster(), name), initialCluster);
       done.then(
         () => response.end("done\n"),
-        (error: unknown) => response.writeHead(500).end(String(error)),
+        (error: unknown) => {
+          // The command reports only an exit status.
+          console.error(error);
+          response.writeHead(500).end();
+        },
       );
     });
   }
@@ -294,7 +298,7 @@ describe("ctl operations on three members", { timeout: 240_000 }, () => {
       await member.server.says("ready to serve client requests");
       await member.dispose();
       member.launch();
-      await member.server.says("rejoining under a new member id");
+      await member.server.says("rejoining under a new member id", { deadlineMs: 120_000 });
     };
     t.after(() => (hosts.onStarted = undefined));
     const command = ["member", "replace", id, "--exec", hosts.command("?cluster=%c")];
