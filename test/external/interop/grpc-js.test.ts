@@ -125,9 +125,11 @@ test("grpc-js client: a deadline and a cancel end the call at the server too (FR
     methods: new Map([["/test.Echo/Never", never]]),
   });
   const client = newClient(context, authority);
+  // A call whose deadline passes while the client connects never reaches the server.
+  await unary(client, "/test.Echo/Nothing", "x");
   const expired = once(seen, "cancel");
   const late = await unary(client, "/test.Echo/Never", "x", {
-    call: { deadline: Date.now() + 100 },
+    call: { deadline: Date.now() + 1_000 },
   });
   assert.equal(late.status.code, grpc.status.DEADLINE_EXCEEDED);
   assert.deepEqual(await expired, [true]);
