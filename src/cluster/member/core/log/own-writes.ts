@@ -1,6 +1,6 @@
 /** Which writes a running member holds, including those that it has not applied yet. */
-import { storedWritesOf, type KnownStoredWrites } from "#datadir";
-import type { Lineage } from "#lineage";
+import { requestOf, storedWritesOf, type KnownStoredWrites } from "#datadir";
+import type { Lineage, LineageRecorder } from "#lineage";
 import type { RawNode } from "#raft";
 import type { CurrentState } from "../store/state-ref.ts";
 
@@ -21,10 +21,18 @@ export interface OwnWritesOptions {
   readonly heldWrites: Lineage | undefined;
 }
 
+/** A copy of a store's lineage (`source`), extended by the committed entries up to `index`. */
+interface Progress {
+  readonly source: Pick<LineageRecorder, "copy">;
+  readonly recorder: LineageRecorder;
+  index: number;
+}
+
 export class OwnWrites {
   readonly #options: OwnWritesOptions;
   #countsWholeLog = false;
   #held: Lineage | undefined;
+  #recent: Progress | undefined;
 
   constructor(options: OwnWritesOptions) {
     this.#options = options;
@@ -35,14 +43,20 @@ export class OwnWrites {
     return this.#options.state.current.machine.lineage.current;
   }
 
-  /** Like `all`, but fast: it may omit the end of a long backlog of unapplied entries. */
+  /**
+   * Like `all`, but fast: it may omit the end of a long backlog of unapplied entries. Peers repeat
+   * an unanswered handshake at every tick, so each call continues where the previous one ended.
+   */
   recent(): KnownStoredWrites {
-    return this.#read(RECENT_BYTES_MAX);
+    const { appliedIndex, lineage } = this.#options.state.current.machine;
+    if (this.#recent?.source !== lineage || this.#recent.index <= appliedIndex)
+      this.#recent = this.#fromStore();
+    return this.#read(RECENT_BYTES_MAX, this.#recent);
   }
 
   /** All of this member's writes. Use it to decide whether the member's data may be discarded. */
   all(): KnownStoredWrites {
-    return this.#read(Number.POSITIVE_INFINITY);
+    return this.#read(Number.POSITIVE_INFINITY, this.#fromStore());
   }
 
   /**
@@ -58,15 +72,23 @@ export class OwnWrites {
     this.#held = writes;
   }
 
-  #read(bytesMax: number): KnownStoredWrites {
-    const { state, log } = this.#options;
+  #read(bytesMax: number, start: Progress): KnownStoredWrites {
+    const { log } = this.#options;
     if (this.#held !== undefined) return { committed: this.#held, logged: this.#held };
-    const { appliedIndex, lineage } = state.current.machine;
     const last = log.lastIndex();
-    const found = appliedIndex < last ? log.slice(appliedIndex + 1, last + 1, bytesMax) : [];
-    const commit = this.#countsWholeLog ? last : log.committed;
+    const found = start.index < last ? log.slice(start.index + 1, last + 1, bytesMax) : [];
     // Unapplied entries are always in memory, so `slice` fails only if the store was lost and the
     // log starts after its applied index.
-    return storedWritesOf(lineage, typeof found === "string" ? [] : found, commit);
+    const entries = typeof found === "string" ? [] : found;
+    const committed = entries.filter(({ index }) => index <= log.committed);
+    for (const entry of committed) start.recorder.record(entry.index, entry.term, requestOf(entry));
+    start.index += committed.length;
+    const commit = this.#countsWholeLog ? last : log.committed;
+    return storedWritesOf(start.recorder, entries.slice(committed.length), commit);
+  }
+
+  #fromStore(): Progress {
+    const { appliedIndex, lineage } = this.#options.state.current.machine;
+    return { source: lineage, recorder: lineage.copy(), index: appliedIndex };
   }
 }
