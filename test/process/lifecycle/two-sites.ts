@@ -150,6 +150,8 @@ async function loseSite(site: Site, variant: string, random: Prng): Promise<Mish
   const old = site.replicas.splice(0);
   if (has(site, "fleet")) {
     await recoverFleet(site);
+    // A replica that has not joined yet would follow the old site again, and accept its writes.
+    if (!isDead) for (const host of site.hosts) await site.ready(host);
     await site.reconnectApplication();
     await comeBack();
     // The old site has responded, so it is still among the voter zones.
