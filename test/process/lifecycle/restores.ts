@@ -252,7 +252,9 @@ export async function recover(site: Site, survivor: number, variant: string): Pr
   if (variant === "empty-hosts-return") {
     await site.start([survivor]);
     await site.sh(...lost.map((host) => `host start h${host} may-exit`));
-    for (const host of lost) await site.until(`grep -q 'runs the recovered' h${host}/log`);
+    // A host that was added later has flags to join, which may not list the survivor.
+    const refusal = "runs the recovered|cannot fetch cluster info";
+    for (const host of lost) await site.until(`grep -qE '${refusal}' h${host}/log`);
     await site.sh(`host stop h${survivor}`, ...lost.map((host) => `host wipe h${host}`));
   }
   if (!isReturn) return await rebuild(site, survivor);
