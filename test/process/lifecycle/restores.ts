@@ -252,8 +252,8 @@ export async function recover(site: Site, survivor: number, variant: string): Pr
   if (variant === "empty-hosts-return") {
     await site.start([survivor]);
     await site.sh(...lost.map((host) => `host start h${host} may-exit`));
-    // A host that was added later has flags to join, which may not list the survivor.
-    const refusal = "runs the recovered|cannot fetch cluster info";
+    // A host that was added later has flags to join, and fails with one of etcd's errors.
+    const refusal = "runs the recovered|cannot fetch cluster info|member count is unequal";
     for (const host of lost) await site.until(`grep -qE '${refusal}' h${host}/log`);
     await site.sh(`host stop h${survivor}`, ...lost.map((host) => `host wipe h${host}`));
   }
