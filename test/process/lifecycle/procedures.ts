@@ -331,8 +331,9 @@ export async function applyChartUsers(site: Site): Promise<void> {
       `echo '${JSON.stringify(users)}' >users/users.json`,
       `printf ${rootPassword} >users/root-password`,
     );
-    // Kubernetes runs it again until it succeeds.
-    await site.until(`node ${ROOT}/deploy/helm/holdfast/files/apply-users.ts users`);
+    // Kubernetes runs it again until it succeeds. A pod has no ETCDCTL_USER.
+    const script = `${ROOT}/deploy/helm/holdfast/files/apply-users.ts`;
+    await site.until(`env -u ETCDCTL_USER node ${script} users`);
   };
   await site.sh("mkdir -p users && printf report >users/report-password", "cp token.key users");
   await site.restartAll(FEATURES["jwt"]!.flags!(0, site));
