@@ -152,11 +152,13 @@ async function loseSite(site: Site, variant: string, random: Prng): Promise<Mish
     await recoverFleet(site);
     // A replica that has not joined yet would follow the old site again, and accept its writes.
     if (!isDead) for (const host of site.hosts) await site.ready(host);
+    // If a shared backup location had the first write, the operator has agreed to discard it.
+    if (!isDead) await site.sh(`${site.endpoints(old)} holdfast ctl put /load/old-site lost`);
     await site.reconnectApplication();
     await comeBack();
     // The old site has responded, so it is still among the voter zones.
     if (variant === "rolled-back") await site.sh(voterZones(site.zones.voters));
-    // The old site has acknowledged a write since the cut, and must not discard it unasked.
+    // The old site has acknowledged a write since the recovery, and must not discard it unasked.
     if (!isDead) await site.until("holdfast health | grep -q 'has two timelines'");
     await takeBack(site, site.hosts[0]!, old);
     for (const host of old)
