@@ -83,25 +83,31 @@ describe(`bit flips in a member's files, seed ${SEED}`, () => {
     return alarms.length === 0 && (await member.status())?.isLearner !== true;
   }
 
-  /** Waits for recovery, restarting the member whenever it exits. Returns the number of exits. */
-  async function untilWell(member: ClusterMember): Promise<number> {
-    let deaths = 0;
-    await poll(
-      `${member.name} to be well`,
-      async () => {
-        if (!member.isRunning) {
-          deaths += 1;
-          assert.ok(deaths <= DEATHS_MAX, "it does not stay up");
-          member.launch();
-        }
-        return await isRight(member).catch((error: unknown) => {
-          if (error instanceof assert.AssertionError) throw error;
-          return false;
-        });
-      },
-      HEALED_MS_MAX,
-    );
-    return deaths;
+  /**
+   * Waits until all members are well and alike, and restarts each that exits. It checks them in one
+   * pass, because a flip takes effect only when its page is used, even rounds later. Returns the
+   * number of the victim's exits.
+   */
+  async function untilWell(victim: ClusterMember): Promise<number> {
+    const deaths = new Map<ClusterMember, number>();
+    const isWell = async (): Promise<boolean> => {
+      for (const member of cluster.members.filter(({ isRunning }) => !isRunning)) {
+        const count = (deaths.get(member) ?? 0) + 1;
+        assert.ok(count <= DEATHS_MAX, `${member.name} does not stay up`);
+        deaths.set(member, count);
+        member.launch();
+      }
+      try {
+        for (const member of cluster.members) if (!(await isRight(member))) return false;
+        await cluster.assertAlike();
+        return true;
+      } catch (error) {
+        if (error instanceof assert.AssertionError) throw error;
+        return false;
+      }
+    };
+    await poll("all members to be well", isWell, HEALED_MS_MAX);
+    return deaths.get(victim) ?? 0;
   }
 
   async function goesOn(but: ClusterMember): Promise<void> {
@@ -126,9 +132,6 @@ describe(`bit flips in a member's files, seed ${SEED}`, () => {
         await goesOn(victim);
         if (isDown) victim.launch();
         const deaths = await untilWell(victim);
-        // An earlier flip may take effect only now.
-        for (const other of cluster.members) if (other !== victim) await untilWell(other);
-        await cluster.assertAlike();
         const isHealed = /"integrity: /.test(victim.server.log);
         t.diagnostic(`${where}: ${deaths} ends${isHealed ? ", healed" : ""}`);
       } catch (error) {
@@ -149,6 +152,5 @@ describe(`bit flips in a member's files, seed ${SEED}`, () => {
     victim.launch();
     assert.equal(await untilWell(victim), 0);
     await victim.server.says(/cannot open .*page \d+/);
-    await cluster.assertAlike();
   });
 });
