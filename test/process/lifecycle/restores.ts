@@ -252,9 +252,13 @@ export async function recover(site: Site, survivor: number, variant: string): Pr
   if (variant === "empty-hosts-return") {
     await site.start([survivor]);
     await site.sh(...lost.map((host) => `host start h${host} may-exit`));
-    // A host that was added later has flags to join, and fails with one of etcd's errors.
-    const refusal = "runs the recovered|cannot fetch cluster info|member count is unequal";
-    for (const host of lost) await site.until(`grep -qE '${refusal}' h${host}/log`);
+    for (const host of lost) {
+      const says = (refusal: string): string => `grep -qE '${refusal}' h${host}/log`;
+      // A host that was added later has flags to join, and may fail with one of etcd's errors.
+      const joins = `grep -q cluster-state=existing h${host}/command`;
+      const etcdError = says("cannot fetch cluster info|member count is unequal");
+      await site.until(`${says("runs the recovered")} || { ${joins} && ${etcdError}; }`);
+    }
     await site.sh(`host stop h${survivor}`, ...lost.map((host) => `host wipe h${host}`));
   }
   if (!isReturn) return await rebuild(site, survivor);
