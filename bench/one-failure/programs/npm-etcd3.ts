@@ -24,6 +24,8 @@ if (CA_FILE) {
     certChain: readFileSync(CERT_FILE!),
     privateKey: readFileSync(KEY_FILE!),
   };
+  // Node.js refuses an IP address as the TLS server name.
+  options.grpcOptions = { "grpc.ssl_target_name_override": "localhost" };
 }
 // Streams are opened on the last endpoint. Trying the others, which refuse until then, would open
 // their circuit breakers, and etcd3 can hang if a half-open one meets an expired token.
