@@ -204,7 +204,7 @@ export function forceNewCluster({ hosts }: Sight, host: Holder): Move[] {
   if (startOf(host, { isForced: true, lineage: own, reports }).kind === "exit") return [];
   const next = append(log, {
     seats: [{ id, host: host.name, isLearner: false }],
-    replaced: [log.cluster.incarnation],
+    replaced: [...new Set([...log.replaced, log.cluster.incarnation])],
     removed: [...log.removed, ...log.seats.map((seat) => seat.id).filter((one) => one !== id)],
   });
   const isSilent = peers.some(
