@@ -99,8 +99,8 @@ export function isRecoveredFrom(host: HostFacts, other: HostFacts): boolean {
  */
 export function isChosen(host: HostFacts, other: HostFacts): boolean {
   if (!wasPreferred(host, other)) return false;
-  const isLater = overrules(host.lineage, other.lineage);
-  return isLater === overrules(other.lineage, host.lineage) ? !wasPreferred(other, host) : isLater;
+  if (!wasPreferred(other, host)) return true;
+  return overrules(host.lineage, other.lineage) && !overrules(other.lineage, host.lineage);
 }
 
 /**

@@ -133,6 +133,16 @@ test("verdictOn: a recovery has not seen a side that serves → it waits, until 
   assert.deepEqual(kinds(serving(A), chosen), ["set-replaced", "run"]);
 });
 
+test("verdictOn: a side was chosen over a silent recovery that had discarded its backups → it serves", () => {
+  const recovered = serving(successor("c", chosenOver(EARLY, LATE)));
+  const record = { predecessors: [recovered.cluster], chosenOver: [recovered.cluster] };
+  const kept = voter("a", chosenOver(LATE), { leader: "a", record });
+  assert.deepEqual(
+    [verdictOn([kept, recovered]).kind, verdictOn([recovered, kept]).kind],
+    ["run", "set-replaced"],
+  );
+});
+
 test("verdictOn: a fence → does not claim which side served first, which no host knows", () => {
   const verdict = verdictOn([alone("c", { isRestored: false }), serving(A)]);
   assert.match(JSON.stringify(verdict), /the side of a serves the clients"/);
