@@ -30,6 +30,16 @@ test("checkDisaster: on a host that follows no leader of a fenced side → names
   assert.match(checkDisaster([voter("c", EARLY), fenced], 0).refusal!, /fenced; .* command on a$/);
 });
 
+test("checkDisaster: on a host that waits for a silent side → says that it served, with or without a leader", () => {
+  const { cluster } = successor("c", EARLY);
+  const waitsFor = { cluster, names: "c", voterUrls: urlsOf("c"), index: 9 };
+  for (const own of [LEADER, voter("a", FORKED)]) {
+    const { plan, text } = checkDisaster([{ ...own, waitsFor }], 0);
+    assert.deepEqual(plan?.replaces, [cluster]);
+    assert.match(text, /It waits for the side of c, which served the clients/);
+  }
+});
+
 test("checkDisaster: the other side has a leader but no write of its own → recovers", () => {
   const idle = voter("b", EARLY, { leader: "b", applied: 20, members: rows("abd") });
   assert.equal(checkDisaster([LEADER, idle], 0).plan?.kind, "recover");

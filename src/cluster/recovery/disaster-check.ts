@@ -285,12 +285,15 @@ function situationText(
   return [
     `Cluster ${self.cluster?.id} has more than one timeline. ${self.name} is at revision ` +
       `${revisionOf(self)}.`,
-    ...(self.waitsFor
-      ? [`It waits for the side of ${self.waitsFor.names}, which served the clients.`]
-      : []),
+    ...waitLines(self),
     ...loss,
     ...(plan.isCopy ? [APART_NOTE] : names.length > 0 ? [OTHER_HOSTS_NOTE] : []),
   ];
+}
+
+/** The plan replaces the side that this host waits for, so the operator must learn of it. */
+function waitLines({ waitsFor }: HostFacts): string[] {
+  return waitsFor ? [`It waits for the side of ${waitsFor.names}, which served the clients.`] : [];
 }
 
 /** The report for a lost quorum. `loss` describes the writes that are known to be discarded. */
@@ -323,6 +326,7 @@ function quorumLossText(
       ),
     `${self.name} has ${isNewest ? "the newest data: " : ""}revision ${own.revision}, index ` +
       `${own.lastIndex}, term ${own.lastTerm}.`,
+    ...waitLines(self),
     ...peers.flatMap((host) => lastHeardText(host, wallMs)).sort(),
     ...(isMajorityLost ? [unknownLoss] : isNewest ? [noLoss] : []),
     ...(own.unfit === undefined
