@@ -120,7 +120,10 @@ export function disaster(world: World, sight: Sight, host: Holder): Move[] {
     ...log.shown,
     ...[...named, ...awaited].map(({ cluster }) => cluster.incarnation),
   ];
-  const truth = { ...chosen(world, log, shown), shown: [...new Set(incarnations)] };
+  const choice = chosen(world, log, shown);
+  const apart = awaited.filter(({ cluster }) => cluster.incarnation !== log.cluster.incarnation);
+  const replaced = [...choice.replaced!, ...apart.map(({ cluster }) => cluster.incarnation!)];
+  const truth = { ...choice, replaced: [...new Set(replaced)], shown: [...new Set(incarnations)] };
   if (plan.kind === "keep") {
     const { waived, replaces } = choiceOf(reports[0], plan);
     const record = replacing(log.record, replaces);
