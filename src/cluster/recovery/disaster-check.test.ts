@@ -40,6 +40,17 @@ test("checkDisaster: on a host that waits for a silent side → says that it ser
   }
 });
 
+test("checkDisaster: on a copy of a host that waits → the awaited side is not replaced, whether or not it responds", () => {
+  const awaited = successor("c", LATE);
+  const waitsFor = { cluster: awaited.cluster, names: "c", voterUrls: urlsOf("c"), index: 9 };
+  const copy = { ...voter("a", FORKED), peerUrls: urlsOf("x"), waitsFor };
+  for (const others of [[], [awaited]]) {
+    const { plan, text } = checkDisaster([copy, ...others], 0);
+    assert.deepEqual([plan?.isCopy, plan?.replaces, plan?.shown], [true, [], []]);
+    assert.match(text, /It waits for the side of c.*stays apart/s);
+  }
+});
+
 test("checkDisaster: the other side has a leader but no write of its own → recovers", () => {
   const idle = voter("b", EARLY, { leader: "b", applied: 20, members: rows("abd") });
   assert.equal(checkDisaster([LEADER, idle], 0).plan?.kind, "recover");

@@ -121,14 +121,15 @@ export function checkDisaster(
   if (hasLeader && rivals.length + newer.length === 0 && self.waitsFor === undefined)
     return { text: "", refusal: unlisted.length > 0 ? unknownSideText(unlisted) : HAS_LEADER };
   const sides = otherSides(self, rivals, self.originalAt === undefined ? newer : [], others);
+  // A copy must neither discard its original's backups, nor replace the side that it waits for.
+  const { shown, replaces } = isCopy
+    ? otherSides({ ...self, waitsFor: undefined }, rivals, [])
+    : sides;
   const plan: DisasterPlan = {
     kind: isKept ? "keep" : "recover",
-    // A copy does not replace the original cluster, so it must not discard the original's backups.
-    shown: isCopy ? otherSides(self, rivals, []).shown : sides.shown,
+    shown,
     // Only a recovery leaves the cluster behind, and a copy never replaces its original.
-    replaces: sides.replaces.filter(
-      (one) => !isSameCluster(one, self.cluster) || !(isKept || isCopy),
-    ),
+    replaces: replaces.filter((one) => !isSameCluster(one, self.cluster) || !(isKept || isCopy)),
     revisionSeen: highestRevision(related, saved),
     isCopy,
     isContested:
@@ -291,7 +292,7 @@ function situationText(
   ];
 }
 
-/** The plan replaces the side that this host waits for, so the operator must learn of it. */
+/** Any plan ends the host's wait, so the operator must learn of it. */
 function waitLines({ waitsFor }: HostFacts): string[] {
   return waitsFor ? [`It waits for the side of ${waitsFor.names}, which served the clients.`] : [];
 }
