@@ -1,6 +1,6 @@
 /** What an operator can run, wisely or not. The shipped checks decide whether it is refused. */
 import { EMPTY_LINEAGE, permitByConsent } from "#lineage";
-import { checkDisaster, choiceOf, type DisasterPlan } from "#recovery";
+import { checkDisaster, choiceOf, type DisasterPlan, type Wait } from "#recovery";
 import { permitToRestore } from "../../../../src/cluster/backup/restore/restore-permit.ts";
 import { chooseTimeline } from "../../../../src/cluster/backup/timelines/succession.ts";
 import {
@@ -9,15 +9,7 @@ import {
   replacing,
 } from "../../../../src/cluster/fleet/record.ts";
 import { urlsOf } from "../../../support/fixtures/fleet-reports.ts";
-import {
-  append,
-  firstOwnEntry,
-  covers,
-  isOneCluster,
-  lineageOf,
-  type Log,
-  REVISION_BUMP,
-} from "./log.ts";
+import { append, firstOwnEntry, covers, lineageOf, type Log, REVISION_BUMP } from "./log.ts";
 import { peersOf } from "./members.ts";
 import { areSeparate, isBeyondComparison } from "./promises.ts";
 import { commit, isRunning, quorumOf, type Sight, sightOf } from "./raft.ts";
@@ -35,14 +27,24 @@ import {
   type World,
 } from "./world.ts";
 
-/** The truth after an operator was shown `losers`, and chose `log`. */
-function chosen(world: World, log: Log, losers: readonly Log[]): Partial<Log> {
-  const others = losers.filter((one) => !isOneCluster(one, log));
+/**
+ * The truth after an operator was shown `losers`, and chose `log`. Of the sides in `awaited`, the
+ * operator saw no writes.
+ */
+function chosen(
+  world: World,
+  log: Log,
+  losers: readonly Log[],
+  awaited: readonly Wait[] = [],
+): Partial<Log> {
+  const others = [...losers, ...awaited]
+    .map(({ cluster }) => cluster.incarnation!)
+    .filter((incarnation) => incarnation !== log.cluster.incarnation);
   return {
     writes: log.writes | nextBit(world, "mishaps"),
     discarded:
       losers.reduce((bits, one) => bits | one.writes | one.discarded, log.discarded) & ~log.writes,
-    replaced: [...new Set([...log.replaced, ...others.map(({ cluster }) => cluster.incarnation)])],
+    replaced: [...new Set([...log.replaced, ...others])],
   };
 }
 
@@ -115,15 +117,13 @@ export function disaster(world: World, sight: Sight, host: Holder): Move[] {
     ...named,
     ...backups.filter(({ name }) => text.includes(`backups in ${name} `)).map((one) => one.log),
   ];
-  const awaited = text.includes("It waits for the side of") ? [host.data.wait!] : [];
+  const awaited =
+    text.includes("It waits for the side of") && !plan.isCopy ? [host.data.wait!] : [];
   const incarnations = [
     ...log.shown,
     ...[...named, ...awaited].map(({ cluster }) => cluster.incarnation),
   ];
-  const choice = chosen(world, log, shown);
-  const apart = awaited.filter(({ cluster }) => cluster.incarnation !== log.cluster.incarnation);
-  const replaced = [...choice.replaced!, ...apart.map(({ cluster }) => cluster.incarnation!)];
-  const truth = { ...choice, replaced: [...new Set(replaced)], shown: [...new Set(incarnations)] };
+  const truth = { ...chosen(world, log, shown, awaited), shown: [...new Set(incarnations)] };
   if (plan.kind === "keep") {
     const { waived, replaces } = choiceOf(reports[0], plan);
     const record = replacing(log.record, replaces);
