@@ -157,8 +157,10 @@ test("session: lasts while nothing fails, and knows of its loss before its keys 
       run.spawn(() => keep(opening(String(id)).catch(refused)));
     };
     const checkLeases = async (): Promise<void> => {
+      // A session that opens meanwhile can get its lease after the list was read.
+      const before = [...open];
       const { leases } = await rig.end(rig.admin.lease.leases());
-      for (const [{ lease, lost }, restores] of open) {
+      for (const [{ lease, lost }, restores] of before) {
         if (run.faults === 0) assert.ok(!lost.aborted, "a session was lost without a fault");
         if (restores !== run.restores) continue;
         assert.ok(lost.aborted || leases.includes(BigInt(lease)), "a lease ended unnoticed");
