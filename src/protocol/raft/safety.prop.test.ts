@@ -8,7 +8,7 @@ import {
 
 /** Only a few clusters by default; the long suite raises FUZZ_RUNS. */
 const CLUSTERS = Math.max(1, Math.floor(Number(process.env["FUZZ_RUNS"] ?? 2000) / 100));
-const FIRST_SEED = Number(process.env["FUZZ_SEED"] ?? 1);
+const FIRST_SEED = Number(process.env["SEED"] ?? 1);
 const ACTIONS = 20_000;
 
 function run(options: ClusterOptions): RandomCluster {

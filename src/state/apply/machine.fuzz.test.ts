@@ -20,7 +20,7 @@ import {
 } from "../../../test/support/fixtures/apply.ts";
 
 const RUNS = Number(process.env["FUZZ_RUNS"] ?? 2_000);
-const SEED = Number(process.env["FUZZ_SEED"] ?? 20_240_607);
+const SEED = Number(process.env["SEED"] ?? 20_240_607);
 const KEYS = ["", "\0", "a", "a\0", "b", "c", "d", "\xff"];
 const NUMBERS = [0, 1, 2, 3, 5, 20, -1, -7, 2 ** 31, 2 ** 53, -(2 ** 53), 2 ** 63];
 const LEASES = [0n, 1n, 2n, 3n, -1n, 2n ** 63n - 1n];

@@ -14,7 +14,7 @@ import { randomRuns } from "../../support/harness/long-suite.ts";
 import { numberFromEnv, start } from "../../support/harness/process.ts";
 
 const REQUESTS = numberFromEnv("GATEWAY_REQUESTS", randomRuns(600, 10_000));
-const SEED = numberFromEnv("GATEWAY_SEED", 1);
+const SEED = numberFromEnv("SEED", 1);
 const LEASES = ["11", "12", "7587848875341262341"];
 /** Fields whose values differ between servers, so only their presence is compared. */
 const VOLATILE = new Set(["cluster_id", "member_id", "raft_term", "TTL"]);

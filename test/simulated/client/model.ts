@@ -122,7 +122,7 @@ export async function checkModel<const Name extends string>(
     await subject.finish();
     await run.close();
   });
-  await fc.assert(property, { seed: Number(process.env["CLIENT_SEED"] ?? 1), numRuns: RUNS });
+  await fc.assert(property, { seed: Number(process.env["SEED"] ?? 1), numRuns: RUNS });
 }
 
 /** Holds a consumer back until the test lets it take a step. */
