@@ -36,8 +36,21 @@ test("checkDisaster: on a host that waits for a silent side → says that it ser
   for (const own of [LEADER, voter("a", FORKED)]) {
     const { plan, text } = checkDisaster([{ ...own, waitsFor }], 0);
     assert.deepEqual(plan?.replaces, [cluster]);
-    assert.match(text, /It waits for the side of c, which served the clients/);
+    assert.match(text, /a waits for the side of c, which served the clients/);
   }
+});
+
+test("checkDisaster: on a replaced host whose successor is silent → says that it may have served, and chooses over it", () => {
+  const { cluster } = successor("c", LATE);
+  const held = stopped(voter("a", FORKED), { replacedBy: cluster });
+  const backup = { name: "2-c", incarnation: "2", lineage: chosenOver(LATE), revision: 10 };
+  const { plan, text } = checkDisaster([held], 0, [backup]);
+  assert.deepEqual(plan?.replaces, [cluster]);
+  assert.match(text, /replaced the side of a with cluster d,\nwhich may have served the clients/);
+  assert.match(text, /No host of cluster d responds, so its writes are unknown/);
+  assert.match(text, /it stops serving when it reaches this side.*restore its backups instead/s);
+  assert.doesNotMatch(checkDisaster([held, successor("c", LATE)], 0).text, /No host of/);
+  assert.deepEqual(checkDisaster([{ ...held, peerUrls: urlsOf("x") }], 0).plan?.replaces, []);
 });
 
 test("checkDisaster: on a copy of a host that waits → the awaited side is not replaced, whether or not it responds", () => {
@@ -47,7 +60,7 @@ test("checkDisaster: on a copy of a host that waits → the awaited side is not 
   for (const others of [[], [awaited]]) {
     const { plan, text } = checkDisaster([copy, ...others], 0);
     assert.deepEqual([plan?.isCopy, plan?.replaces, plan?.shown], [true, [], []]);
-    assert.match(text, /It waits for the side of c.*stays apart/s);
+    assert.match(text, /a waits for the side of c.*stays apart/s);
   }
 });
 

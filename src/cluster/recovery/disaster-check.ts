@@ -6,7 +6,10 @@ import { timeText } from "#base";
 import { coverage, isMissingWrites, isWithout, type Lineage, standing } from "#lineage";
 import { quorumSize } from "#quorum";
 import {
+  awaitedBy,
+  awaitedLines,
   type BackupSide,
+  clustersOf,
   highestRevision,
   isUnreplaced,
   logOf,
@@ -54,6 +57,11 @@ const APART_NOTE =
 const OTHER_HOSTS_NOTE =
   "The hosts of the other side stop, move their data aside and join this side. " +
   "Restart their clients.";
+
+const SILENT_SIDE_NOTE =
+  "If the other side can be started and has the data that you want, start it instead. Otherwise\n" +
+  "it stops serving when it reaches this side. Its hosts keep any writes that are not counted\n" +
+  "here until you run this command again.";
 
 function restoreAdvice(name: string): string {
   return `To keep the writes of ${name}, restore its backups instead (docs/operating/recovery.md).`;
@@ -122,9 +130,9 @@ export function checkDisaster(
     return { text: "", refusal: unlisted.length > 0 ? unknownSideText(unlisted) : HAS_LEADER };
   const sides = otherSides(self, rivals, self.originalAt === undefined ? newer : [], others);
   // A copy must neither discard its original's backups, nor replace the side that it waits for.
-  const { shown, replaces } = isCopy
-    ? otherSides({ ...self, waitsFor: undefined }, rivals, [])
-    : sides;
+  const { shown } = isCopy ? otherSides(self, rivals, []) : sides;
+  const awaited = isCopy ? [] : awaitedBy(self);
+  const replaces = clustersOf([...sides.replaces, ...awaited].map((cluster) => ({ cluster })));
   const plan: DisasterPlan = {
     kind: isKept ? "keep" : "recover",
     shown,
@@ -138,6 +146,7 @@ export function checkDisaster(
   };
   const lines = [
     ...situationText(hosts, wallMs, plan, sides),
+    ...(awaited.length > 0 && sides.names.length === 0 ? [SILENT_SIDE_NOTE] : []),
     ...sides.restorable.map(restoreAdvice),
     ...(hasLeader ? unlisted : unknown).map(
       (url) => `WARNING: the member at ${url} cannot be compared, and may hold newer data.`,
@@ -286,15 +295,10 @@ function situationText(
   return [
     `Cluster ${self.cluster?.id} has more than one timeline. ${self.name} is at revision ` +
       `${revisionOf(self)}.`,
-    ...waitLines(self),
+    ...awaitedLines(self),
     ...loss,
     ...(plan.isCopy ? [APART_NOTE] : names.length > 0 ? [OTHER_HOSTS_NOTE] : []),
   ];
-}
-
-/** Any plan ends the host's wait, so the operator must learn of it. */
-function waitLines({ waitsFor }: HostFacts): string[] {
-  return waitsFor ? [`It waits for the side of ${waitsFor.names}, which served the clients.`] : [];
 }
 
 /** The report for a lost quorum. `loss` describes the writes that are known to be discarded. */
@@ -327,7 +331,7 @@ function quorumLossText(
       ),
     `${self.name} has ${isNewest ? "the newest data: " : ""}revision ${own.revision}, index ` +
       `${own.lastIndex}, term ${own.lastTerm}.`,
-    ...waitLines(self),
+    ...awaitedLines(self),
     ...peers.flatMap((host) => lastHeardText(host, wallMs)).sort(),
     ...(isMajorityLost ? [unknownLoss] : isNewest ? [noLoss] : []),
     ...(own.unfit === undefined

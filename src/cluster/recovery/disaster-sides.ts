@@ -9,7 +9,7 @@ import {
   writesLost,
 } from "#lineage";
 import { writesText } from "#runbook";
-import type { ClusterRef, HostFacts } from "./facts.ts";
+import type { ClusterRef, HostFacts, Hosts } from "./facts.ts";
 import { areInStep, storedWritesIn } from "./forks.ts";
 import { isAt, isChosen, isLeader, isSameCluster, isServingLeader, succeeds } from "./hosts.ts";
 import { hasLeader } from "./sides.ts";
@@ -99,9 +99,7 @@ export function otherSides(
   const hostLine = (host: HostFacts): string =>
     `  ${host.name}${isServingLeader(host) ? ", a leader that serves clients," : ""} is at ` +
     `revision ${revisionOf(host)}, ${lacked(storedWritesIn(host).logged)}.`;
-  // This host waits for that side until it is chosen over it, also if the side is silent or empty.
-  const { waitsFor } = self;
-  const replaces = clustersOf([...losers, ...(waitsFor ? [waitsFor] : [])]);
+  const replaces = clustersOf(losers);
   const isOfOtherSide = ({ incarnation, lineage }: BackupSide): boolean => {
     if (losers.some((host) => writesLost(storedWritesIn(host).logged, lineage) === 0)) return true;
     if (incarnation === incarnationOf(self.cluster)) return false;
@@ -111,7 +109,8 @@ export function otherSides(
   return {
     lines: [
       ...losers.map(hostLine).sort(),
-      ...silentLines(waitsFor?.voterUrls ?? [], [self, ...responding]),
+      ...silentLines(self.waitsFor?.voterUrls ?? [], [self, ...responding]),
+      ...silentSuccessorLines([self, ...responding]),
       ...backups.map(backupLine),
     ],
     names: losers.map(({ name }) => name),
@@ -124,6 +123,32 @@ export function otherSides(
       .filter((backup) => writesLost(own, backup.lineage) !== 0 && !isOfOtherSide(backup))
       .map(({ name }) => name),
   };
+}
+
+/**
+ * The sides because of which the host refuses clients. It does so until it is chosen over them,
+ * even if they are silent or empty.
+ */
+export function awaitedBy({ waitsFor, replacedBy }: HostFacts): ClusterRef[] {
+  return [waitsFor?.cluster, replacedBy].filter((cluster) => cluster !== undefined);
+}
+
+/** Tells the operator of the sides in `awaitedBy`. */
+export function awaitedLines({ name, waitsFor, replacedBy }: HostFacts): string[] {
+  return [
+    waitsFor && `${name} waits for the side of ${waitsFor.names}, which served the clients.`,
+    replacedBy &&
+      `An earlier "holdfast disaster" replaced the side of ${name} with cluster ${replacedBy.id},\n` +
+        "which may have served the clients since.",
+  ].filter((line) => line !== undefined);
+}
+
+/** A line if no host of the side that replaced that of `self` responds. */
+export function silentSuccessorLines([{ replacedBy }, ...others]: Hosts): string[] {
+  const isOfSuccessor = (host: HostFacts): boolean =>
+    host.hasData && host.replacedBy === undefined && isSameCluster(host.cluster, replacedBy);
+  if (replacedBy === undefined || others.some(isOfSuccessor)) return [];
+  return [`  No host of cluster ${replacedBy.id} responds, so its writes are unknown.`];
 }
 
 /** The incarnation under which the backups of `cluster` are stored. */

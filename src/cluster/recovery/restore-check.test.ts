@@ -77,6 +77,11 @@ test("restoreText: the host runs no member → it still names the hosts that are
   assert.match(restoreText([standby], [], EARLY), /No member of cluster c responds.*unknown/);
 });
 
+test("restoreText: the host was replaced by a cluster that is silent → names that cluster", () => {
+  const text = restoreText([stopped(A, { replacedBy: { id: "d" } })], [], EARLY);
+  assert.match(text, /with cluster d,\nwhich may have served.*No host of cluster d responds/s);
+});
+
 test("restoreText: no host has a later write → the heading announces none", () => {
   assert.match(restoreText([A, B], [], LATE), /discards any writes that .*:\n {2}a .* no writes/);
 });

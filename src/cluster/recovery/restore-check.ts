@@ -6,11 +6,13 @@ import { coverage, knowsPartOf, type Lineage, writesLost } from "#lineage";
 import { quorumSize } from "#quorum";
 import { CUT_LINK_WARNING, type DisasterCheck, uncomparedIn } from "./disaster-check.ts";
 import {
+  awaitedLines,
   type BackupSide,
   clustersOf,
   highestRevision,
   lossWords,
   silentLines,
+  silentSuccessorLines,
 } from "./disaster-sides.ts";
 import type { HostFacts, Hosts } from "./facts.ts";
 import { areInStep, areRivals, storedWritesIn } from "./forks.ts";
@@ -95,6 +97,7 @@ export function restoreText(
   const lines = [
     ...replacedHosts(hosts).flatMap(linesOf).sort(),
     ...silentLines([...memberUrls, ...(self.waitsFor?.voterUrls ?? [])], hosts),
+    ...silentSuccessorLines(hosts),
     // A standby restores only if no host with data responds.
     ...(self.cluster === undefined || self.hasData
       ? []
@@ -111,6 +114,7 @@ export function restoreText(
     ...(isForeign
       ? ["WARNING: it shares no known write with this cluster, and may be another's."]
       : []),
+    ...awaitedLines(self),
     "The restore discards any writes that the restored state lacks, even those made meanwhile:",
     ...lines,
     "Each host that responds moves its data aside and joins the restored cluster. Restart the " +

@@ -1,6 +1,6 @@
 /** What an operator can run, wisely or not. The shipped checks decide whether it is refused. */
 import { EMPTY_LINEAGE, permitByConsent } from "#lineage";
-import { checkDisaster, choiceOf, type DisasterPlan, type Wait } from "#recovery";
+import { checkDisaster, choiceOf, type ClusterRef, type DisasterPlan } from "#recovery";
 import { permitToRestore } from "../../../../src/cluster/backup/restore/restore-permit.ts";
 import { chooseTimeline } from "../../../../src/cluster/backup/timelines/succession.ts";
 import {
@@ -35,10 +35,10 @@ function chosen(
   world: World,
   log: Log,
   losers: readonly Log[],
-  awaited: readonly Wait[] = [],
+  awaited: readonly ClusterRef[] = [],
 ): Partial<Log> {
-  const others = [...losers, ...awaited]
-    .map(({ cluster }) => cluster.incarnation!)
+  const others = [...losers.map(({ cluster }) => cluster), ...awaited]
+    .map(({ incarnation }) => incarnation!)
     .filter((incarnation) => incarnation !== log.cluster.incarnation);
   return {
     writes: log.writes | nextBit(world, "mishaps"),
@@ -117,11 +117,14 @@ export function disaster(world: World, sight: Sight, host: Holder): Move[] {
     ...named,
     ...backups.filter(({ name }) => text.includes(`backups in ${name} `)).map((one) => one.log),
   ];
-  const awaited =
-    text.includes("It waits for the side of") && !plan.isCopy ? [host.data.wait!] : [];
+  const told = [
+    ...(text.includes(" waits for the side of ") ? [host.data.wait!.cluster] : []),
+    ...(text.includes(" replaced the side of ") ? [host.data.replacedBy!] : []),
+  ];
+  const awaited = plan.isCopy ? [] : told;
   const incarnations = [
     ...log.shown,
-    ...[...named, ...awaited].map(({ cluster }) => cluster.incarnation),
+    ...[...named.map(({ cluster }) => cluster), ...awaited].map(({ incarnation }) => incarnation),
   ];
   const truth = { ...chosen(world, log, shown, awaited), shown: [...new Set(incarnations)] };
   if (plan.kind === "keep") {
