@@ -64,6 +64,12 @@ test("checkDisaster: on a copy of a host that waits → the awaited side is not 
   }
 });
 
+test("checkDisaster: another survivor has yet to notice that the leader is gone → reports a lost quorum, and no split", () => {
+  const members = rows("abcde");
+  const hosts = [voter("a", LATE, { members }), voter("b", LATE, { members, leader: "c" })];
+  assert.match(checkDisaster(hosts, 0).text, /has no quorum: 3 of 5 .* may be missing/s);
+});
+
 test("checkDisaster: the other side has a leader but no write of its own → recovers", () => {
   const idle = voter("b", EARLY, { leader: "b", applied: 20, members: rows("abd") });
   assert.equal(checkDisaster([LEADER, idle], 0).plan?.kind, "recover");

@@ -290,7 +290,9 @@ function situationText(
   const heading = `Keeping the data of ${self.name} discards any writes that it lacks:`;
   const loss = lines.length === 0 ? [] : [heading, ...lines];
   if (self.originalAt !== undefined) return [separationText(self), ...loss];
-  if (own !== undefined && own.leader === undefined && !plan.isContested)
+  // A survivor that has yet to notice the loss of its leader is no other side.
+  const isSplit = plan.isContested && names.length > 0;
+  if (own !== undefined && own.leader === undefined && !isSplit)
     return quorumLossText(hosts, own, wallMs, loss);
   return [
     `Cluster ${self.cluster?.id} has more than one timeline. ${self.name} is at revision ` +
