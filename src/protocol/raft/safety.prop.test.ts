@@ -20,12 +20,13 @@ function run(options: ClusterOptions): RandomCluster {
   return cluster;
 }
 
+/** Whether every member applies a proposal that is made after the faults have stopped. */
 function makesProgress(cluster: RandomCluster): boolean {
-  const target = Math.max(...cluster.members.map(({ raw }) => raw.raft.log.lastIndex())) + 1;
   return cluster.calm(200, () => {
     const leader = cluster.leader();
     if (leader === undefined) return false;
-    if (leader.raw.raft.log.committed < target) {
+    const [target] = cluster.applied.entries().find(([, { data }]) => data === "last") ?? [];
+    if (target === undefined) {
       leader.raw.propose(Buffer.from("last"));
       return false;
     }
