@@ -138,8 +138,8 @@ export function awaitedLines({ name, waitsFor, replacedBy }: HostFacts): string[
   return [
     waitsFor && `${name} waits for the side of ${waitsFor.names}, which served the clients.`,
     replacedBy &&
-      `An earlier "holdfast disaster" replaced the side of ${name} with cluster ${replacedBy.id},\n` +
-        "which may have served the clients since.",
+      `An earlier "holdfast disaster" replaced the side of ${name} with cluster ` +
+        `${replacedBy.id},\nwhich may have served the clients since.`,
   ].filter((line) => line !== undefined);
 }
 
