@@ -64,6 +64,16 @@ test("checkDisaster: on a copy of a host that waits → the awaited side is not 
   }
 });
 
+test("checkDisaster: newer backups → says that they are discarded, unless the host is a copy", () => {
+  const backups = [{ name: "1-a", incarnation: "1", lineage: LATE, revision: 10 }];
+  const original = checkDisaster([voter("c", EARLY)], 0, backups);
+  assert.deepEqual(original.plan?.shown, [LATE]);
+  assert.match(original.text, /discards any writes that it lacks:\n {2}The backups in 1-a/);
+  const copy = checkDisaster([{ ...voter("c", EARLY), peerUrls: urlsOf("x") }], 0, backups);
+  assert.deepEqual(copy.plan?.shown, []);
+  assert.match(copy.text, /the original and its backups keep them:\n {2}The backups in 1-a/);
+});
+
 test("checkDisaster: another survivor has yet to notice that the leader is gone → reports a lost quorum, and no split", () => {
   const members = rows("abcde");
   const hosts = [voter("a", LATE, { members }), voter("b", LATE, { members, leader: "c" })];

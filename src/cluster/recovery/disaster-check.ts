@@ -287,7 +287,10 @@ function situationText(
 ): string[] {
   const [self] = hosts;
   const own = self.member;
-  const heading = `Keeping the data of ${self.name} discards any writes that it lacks:`;
+  const heading = plan.isCopy
+    ? `The new cluster will not have the writes that ${self.name} lacks. Other copies discard\n` +
+      "them, but the original and its backups keep them:"
+    : `Keeping the data of ${self.name} discards any writes that it lacks:`;
   const loss = lines.length === 0 ? [] : [heading, ...lines];
   if (self.originalAt !== undefined) return [separationText(self), ...loss];
   // A survivor that has yet to notice the loss of its leader is no other side.
