@@ -71,7 +71,7 @@ test("checkDisaster: newer backups → says that they are discarded, unless the 
   assert.match(original.text, /discards any writes that it lacks:\n {2}The backups in 1-a/);
   const copy = checkDisaster([{ ...voter("c", EARLY), peerUrls: urlsOf("x") }], 0, backups);
   assert.deepEqual(copy.plan?.shown, []);
-  assert.match(copy.text, /the original and its backups keep them:\n {2}The backups in 1-a/);
+  assert.match(copy.text, /The original and its backups are not changed:\n {2}The backups in 1-a/);
 });
 
 test("checkDisaster: another survivor has yet to notice that the leader is gone → reports a lost quorum, and no split", () => {

@@ -289,7 +289,7 @@ function situationText(
   const own = self.member;
   const heading = plan.isCopy
     ? `The new cluster will not have the writes that ${self.name} lacks. Other copies discard\n` +
-      "them, but the original and its backups keep them:"
+      "them. The original and its backups are not changed:"
     : `Keeping the data of ${self.name} discards any writes that it lacks:`;
   const loss = lines.length === 0 ? [] : [heading, ...lines];
   if (self.originalAt !== undefined) return [separationText(self), ...loss];
