@@ -74,6 +74,14 @@ test("checkDisaster: newer backups → says that they are discarded, unless the 
   assert.match(copy.text, /The original and its backups are not changed:\n {2}The backups in 1-a/);
 });
 
+test("checkDisaster: on a copy of a replaced member without an agent → is a copy, and leaves the successor alone", () => {
+  const { cluster } = successor("c", LATE);
+  const replaced = { ...voter("a", FORKED), replacedBy: cluster };
+  assert.deepEqual(checkDisaster([replaced], 0).plan?.replaces, [cluster]);
+  const { plan } = checkDisaster([{ ...replaced, peerUrls: urlsOf("x") }], 0);
+  assert.deepEqual([plan?.isCopy, plan?.replaces], [true, []]);
+});
+
 test("checkDisaster: another survivor has yet to notice that the leader is gone → reports a lost quorum, and no split", () => {
   const members = rows("abcde");
   const hosts = [voter("a", LATE, { members }), voter("b", LATE, { members, leader: "c" })];

@@ -75,10 +75,14 @@ export function hasAddress(urls: readonly string[], url: string): boolean {
  * cluster. A host that is not at its member's listed address may be a copy, with the original still
  * running behind a firewall.
  */
-export function isTakenForCopy({ originalAt, member, stored, peerUrls }: HostFacts): boolean {
-  const listed =
-    (member?.members.find(({ id }) => id === member.id) ?? stored)?.peerUrls ?? peerUrls;
-  return originalAt !== undefined || !listed.every((url) => hasAddress(peerUrls, url));
+export function isTakenForCopy(host: HostFacts): boolean {
+  const isInPlace = ownListedUrls(host).every((url) => hasAddress(host.peerUrls, url));
+  return host.originalAt !== undefined || !isInPlace;
+}
+
+/** The peer URLs that the host's data lists for its own member. */
+function ownListedUrls({ member, stored, peerUrls }: HostFacts): HostFacts["peerUrls"] {
+  return (member?.members.find(({ id }) => id === member.id) ?? stored)?.peerUrls ?? peerUrls;
 }
 
 /** Whether the host's cluster replaced `cluster` through `holdfast disaster`. */
@@ -185,7 +189,7 @@ export function withReplacedStopped([self, ...others]: Hosts): Hosts {
           member: undefined,
           stored: {
             memberId: host.member.id,
-            peerUrls: host.peerUrls,
+            peerUrls: ownListedUrls(host),
             memberUrls: memberUrlsOf(host),
           },
         };
