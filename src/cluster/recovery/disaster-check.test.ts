@@ -82,6 +82,15 @@ test("checkDisaster: on a copy of a replaced member without an agent → is a co
   assert.deepEqual([plan?.isCopy, plan?.replaces], [true, []]);
 });
 
+test("checkDisaster: on a copy of a sole voter that waits → the silent awaited side is not replaced", () => {
+  const { cluster } = successor("c", LATE);
+  const waitsFor = { cluster, names: "c", voterUrls: urlsOf("c"), index: 9 };
+  const sole = voter("a", FORKED, { leader: "a", members: rows("a"), isFenced: true });
+  const { plan, text } = checkDisaster([{ ...sole, peerUrls: urlsOf("x"), waitsFor }], 0);
+  assert.deepEqual([plan?.kind, plan?.replaces], ["keep", []]);
+  assert.doesNotMatch(text, /it stops serving/);
+});
+
 test("checkDisaster: another survivor has yet to notice that the leader is gone → reports a lost quorum, and no split", () => {
   const members = rows("abcde");
   const hosts = [voter("a", LATE, { members }), voter("b", LATE, { members, leader: "c" })];

@@ -131,7 +131,7 @@ export function checkDisaster(
   const sides = otherSides(self, rivals, self.originalAt === undefined ? newer : [], others);
   // A copy must neither discard its original's backups, nor replace the side that it waits for.
   const { shown } = isCopy ? otherSides(self, rivals, []) : sides;
-  const awaited = isCopy ? [] : awaitedBy(self);
+  const awaited = isTakenForCopy(self) ? [] : awaitedBy(self);
   const replaces = clustersOf([...sides.replaces, ...awaited].map((cluster) => ({ cluster })));
   const plan: DisasterPlan = {
     kind: isKept ? "keep" : "recover",
