@@ -91,6 +91,14 @@ test("checkDisaster: on a copy of a sole voter that waits → the silent awaited
   assert.doesNotMatch(text, /it stops serving/);
 });
 
+test("checkDisaster: a leader waits for a silent fork of its own cluster → does not promise that the fork stops", () => {
+  const waitsFor = { cluster: LEADER.cluster, names: "c", voterUrls: urlsOf("c"), index: 9 };
+  const { plan, text } = checkDisaster([{ ...LEADER, waitsFor }], 0);
+  assert.deepEqual([plan?.kind, plan?.replaces], ["keep", []]);
+  assert.match(text, /If it\nis still serving .* either side may go on/);
+  assert.doesNotMatch(text, /it stops serving/);
+});
+
 test("checkDisaster: another survivor has yet to notice that the leader is gone → reports a lost quorum, and no split", () => {
   const members = rows("abcde");
   const hosts = [voter("a", LATE, { members }), voter("b", LATE, { members, leader: "c" })];

@@ -63,6 +63,12 @@ const SILENT_SIDE_NOTE =
   "it stops serving when it reaches this side. Its hosts keep any writes that are not counted\n" +
   "here until you run this command again.";
 
+/** Within one cluster, a choice counts only over the writes that the operator was shown. */
+const SILENT_FORK_NOTE =
+  "If the other side can be started and has the data that you want, start it instead. If it\n" +
+  "is still serving when it reaches this side, either side may go on. The other keeps its\n" +
+  "writes until you run this command again.";
+
 function restoreAdvice(name: string): string {
   return `To keep the writes of ${name}, restore its backups instead (docs/operating/recovery.md).`;
 }
@@ -144,9 +150,10 @@ export function checkDisaster(
       rivals.some(({ member }) => member?.leader !== undefined) ||
       (isKept && related.some(isStopping)),
   };
+  const silentNote = plan.replaces.length > 0 ? SILENT_SIDE_NOTE : SILENT_FORK_NOTE;
   const lines = [
     ...situationText(hosts, wallMs, plan, sides),
-    ...(awaited.length > 0 && sides.names.length === 0 ? [SILENT_SIDE_NOTE] : []),
+    ...(awaited.length > 0 && sides.names.length === 0 ? [silentNote] : []),
     ...sides.restorable.map(restoreAdvice),
     ...(hasLeader ? unlisted : unknown).map(
       (url) => `WARNING: the member at ${url} cannot be compared, and may hold newer data.`,
