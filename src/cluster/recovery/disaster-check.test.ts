@@ -99,6 +99,16 @@ test("checkDisaster: a leader waits for a silent fork of its own cluster → doe
   assert.doesNotMatch(text, /it stops serving/);
 });
 
+test("checkDisaster: on a replaced host → calls the successor silent exactly if none of its hosts responds", () => {
+  const isSilent = (replacedBy, other): boolean =>
+    /No host of/.test(checkDisaster([stopped(LEADER, { replacedBy }), other], 0).text);
+  const next = successor("c", LATE);
+  assert.ok(!isSilent(next.cluster, stopped(next, { replacedBy: { id: "f", incarnation: "3" } })));
+  assert.ok(isSilent(LEADER.cluster, voter("b", FORKED)), "a host of its own side");
+  const chosen = stopped(voter("c", chosenOver(LATE, FORKED)));
+  assert.ok(!isSilent(LEADER.cluster, chosen), "the chosen side");
+});
+
 test("checkDisaster: another survivor has yet to notice that the leader is gone → reports a lost quorum, and no split", () => {
   const members = rows("abcde");
   const hosts = [voter("a", LATE, { members }), voter("b", LATE, { members, leader: "c" })];

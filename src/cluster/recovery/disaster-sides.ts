@@ -144,11 +144,14 @@ export function awaitedLines({ name, waitsFor, replacedBy }: HostFacts): string[
 }
 
 /** A line if no host of the side that replaced that of `self` responds. */
-export function silentSuccessorLines([{ replacedBy }, ...others]: Hosts): string[] {
+export function silentSuccessorLines([self, ...others]: Hosts): string[] {
+  const { cluster, replacedBy } = self;
+  const isFork = isSameCluster(cluster, replacedBy);
   const isOfSuccessor = (host: HostFacts): boolean =>
-    host.hasData && host.replacedBy === undefined && isSameCluster(host.cluster, replacedBy);
+    host.hasData && isSameCluster(host.cluster, replacedBy) && (!isFork || isChosen(host, self));
   if (replacedBy === undefined || others.some(isOfSuccessor)) return [];
-  return [`  No host of cluster ${replacedBy.id} responds, so its writes are unknown.`];
+  const side = isFork ? "the chosen side" : `cluster ${replacedBy.id}`;
+  return [`  No host of ${side} responds, so its writes are unknown.`];
 }
 
 /** The incarnation under which the backups of `cluster` are stored. */
