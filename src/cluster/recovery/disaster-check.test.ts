@@ -82,13 +82,19 @@ test("checkDisaster: on a copy of a replaced member without an agent → is a co
   assert.deepEqual([plan?.isCopy, plan?.replaces], [true, []]);
 });
 
-test("checkDisaster: on a copy of a sole voter that waits → the silent awaited side is not replaced", () => {
-  const { cluster } = successor("c", LATE);
-  const waitsFor = { cluster, names: "c", voterUrls: urlsOf("c"), index: 9 };
+test("checkDisaster: on a sole voter that waits at another address → replaces the awaited side only if that lists the address", () => {
+  const awaited = successor("c", LATE);
+  const waitsFor = { cluster: awaited.cluster, names: "c", voterUrls: urlsOf("c"), index: 9 };
   const sole = voter("a", FORKED, { leader: "a", members: rows("a"), isFenced: true });
-  const { plan, text } = checkDisaster([{ ...sole, peerUrls: urlsOf("x"), waitsFor }], 0);
-  assert.deepEqual([plan?.kind, plan?.replaces], ["keep", []]);
-  assert.doesNotMatch(text, /it stops serving/);
+  const moved = { ...sole, peerUrls: urlsOf("x"), waitsFor };
+  for (const others of [[], [awaited]]) {
+    const { plan, text } = checkDisaster([moved, ...others], 0);
+    assert.deepEqual([plan?.kind, plan?.replaces, plan?.shown], ["keep", [], []]);
+    assert.match(text, /stays apart/);
+    assert.doesNotMatch(text, /stops? serving|other side stop/);
+  }
+  const lister = { ...awaited, member: { ...awaited.member!, members: rows("cx") } };
+  assert.deepEqual(checkDisaster([moved, lister], 0).plan?.replaces, [awaited.cluster]);
 });
 
 test("checkDisaster: a leader waits for a silent fork of its own cluster → does not promise that the fork stops", () => {

@@ -33,6 +33,7 @@ import {
   isSameCluster,
   isStopping,
   isTakenForCopy,
+  lists,
   memberUrlsOf,
   namesOf,
   succeeds,
@@ -118,15 +119,17 @@ export function checkDisaster(
   const [self, ...others] = hosts;
   const related = others.filter((other) => areRivals(self, other));
   const hasLeader = self.member?.leader !== undefined;
-  const isCopy = !hasLeader && isTakenForCopy(self);
+  // A wait never begins on a copy. It came with the data, unless the other side lists this address.
+  const hasCopiedWait = self.waitsFor !== undefined && !related.some((other) => lists(other, self));
+  const isCopy = isTakenForCopy(self) && (!hasLeader || hasCopiedWait);
   const saved = typeof backups === "string" ? [] : backups;
   // If the cluster has a leader, ignore backups without a lineage. A running cluster needs a
   // backup's lineage to record its writes as discarded.
   const newer = newerBackups(self, saved).filter(({ lineage }) => !hasLeader || lineage);
   const isKept = hasLeader && !related.some((other) => leadsIdleSide(other, self));
   const rivals = related.filter((other) => {
-    if (isKept) return hasOwnWrites(other, self) || isUnreplaced(other, self);
-    return !isCopy || isOtherCopy(other, self);
+    if (isCopy && !isOtherCopy(other, self)) return false;
+    return !isKept || hasOwnWrites(other, self) || isUnreplaced(other, self);
   });
   const refusal = hasLeader ? undefined : refusalOf(hosts);
   if (refusal !== undefined) return { text: "", refusal };
@@ -137,7 +140,7 @@ export function checkDisaster(
   const sides = otherSides(self, rivals, self.originalAt === undefined ? newer : [], others);
   // A copy must neither discard its original's backups, nor replace the side that it waits for.
   const { shown } = isCopy ? otherSides(self, rivals, []) : sides;
-  const awaited = isTakenForCopy(self) ? [] : awaitedBy(self);
+  const awaited = isCopy ? [] : awaitedBy(self);
   const replaces = clustersOf([...sides.replaces, ...awaited].map((cluster) => ({ cluster })));
   const plan: DisasterPlan = {
     kind: isKept ? "keep" : "recover",
