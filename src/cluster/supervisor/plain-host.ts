@@ -254,13 +254,14 @@ export class PlainHost {
     this.#next = undefined;
     const before = this.report();
     const formerUrls = isRestored(before) ? listedUrls : (before.member?.record?.formerUrls ?? []);
-    // A copy at other addresses leaves the hosts of its original alone.
-    const isInPlace =
-      formerUrls.length > 0 && isAt({ peerUrls: formerUrls }, await this.#peerUrls());
+    // A copy at other addresses polls neither its original's hosts nor the side that it awaits.
+    const mayBeCopy = formerUrls.length > 0 || before.waitsFor !== undefined;
+    const ownUrls = mayBeCopy ? await this.#peerUrls() : before.peerUrls;
     if (this.#isClosed) return;
     const self = this.report();
-    const former = isInPlace ? formerUrls : [];
-    const listed = [...memberUrlsOf(self), ...(self.waitsFor?.voterUrls ?? [])];
+    const former = isAt({ peerUrls: formerUrls }, ownUrls) ? formerUrls : [];
+    const awaited = isAt(self, ownUrls) ? (self.waitsFor?.voterUrls ?? []) : [];
+    const listed = [...memberUrlsOf(self), ...awaited];
     await directory.poll(self, { listed, former, isUrgent: this.#isUrgent() });
     if (this.#isClosed) return;
     const isListed = isListedByOtherCluster(self, advertisedUrls, directory.others());

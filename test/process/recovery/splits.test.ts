@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { prove } from "../../support/fixtures/proof.ts";
 import { ctl } from "../../support/harness/ctl.ts";
 import { keepDataOf } from "../../support/harness/disaster.ts";
+import { freePort } from "../../support/harness/ports.ts";
 import { poll } from "../../support/harness/process.ts";
 import type { Host } from "../fleet/harness.ts";
 import { inBothModes, type Scene, walOf } from "./scene.ts";
@@ -145,6 +146,28 @@ inBothModes(
     await scene.put(h3, "/restored");
     await keepDataOf(h3.directory);
     await scene.whole(["/common", "/restored"]);
+  },
+);
+
+inBothModes(
+  "a waiting host's data starts at another address, and is chosen → it serves apart, and the original goes on",
+  ["no agents"],
+  async (scene) => {
+    const [h1, , h3] = scene.hosts;
+    await h3.kill();
+    await scene.put(h1, "/later");
+    await scene.recoverStopped(h3);
+    scene.start(h3);
+    await poll("the wait is stored", () => existsSync(`${h3.directory}/member/waits-for.json`));
+    await h3.kill();
+    h3.ports = { ...h3.ports, peer: await freePort() };
+    scene.start(h3);
+    await h3.server.says(/it waits for h1, h2, which served the clients/);
+    assert.match(await keepDataOf(h3.directory), /may be a copy. The new cluster stays apart/);
+    await scene.put(h3, "/copy");
+    await scene.put(h1, "/later");
+    assert.deepEqual(await scene.keysOn(h3), ["/common", "/copy"]);
+    assert.deepEqual(await scene.keysOn(h1), ["/common", "/later"]);
   },
 );
 
