@@ -89,13 +89,11 @@ await serve(async (kv) => console.log(String((await kv.get("k")).kvs[0].value)))
 `;
 
 const NPM_FLAGS = ["--no-audit", "--no-fund", "--loglevel=error", "--prefer-offline"];
-/** On a busy machine, npm takes minutes to unpack and set up the dependencies. */
-const INSTALL_MS_MAX = 500_000;
 
 /** Installs with these arguments of npm, then uses the command and the library. */
 async function assertInstallsAndServes(...words: string[]): Promise<void> {
   const cwd = temporaryDirectory("installed");
-  const options = { cwd, deadlineMs: INSTALL_MS_MAX };
+  const options = { cwd, deadlineMs: 500_000 };
   writeFileSync(join(cwd, "package.json"), '{ "name": "app", "private": true }');
   writeFileSync(join(cwd, "serve.mjs"), SERVING);
   const installed = await run("npm", ["install", ...NPM_FLAGS, ...words], options);
@@ -147,7 +145,7 @@ describe("package", () => {
     const installed = await run("npm", ["install", ...NPM_FLAGS, join(folder, archive)], {
       cwd: app,
       env,
-      deadlineMs: INSTALL_MS_MAX,
+      deadlineMs: 180_000,
     });
     assert.equal(installed.code, 0, installed.stderr);
   });

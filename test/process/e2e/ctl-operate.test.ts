@@ -298,7 +298,7 @@ describe("ctl operations on three members", { timeout: 240_000 }, () => {
       await member.server.says("ready to serve client requests");
       await member.dispose();
       member.launch();
-      await member.server.says("rejoining under a new member id", { deadlineMs: 120_000 });
+      await member.server.says("rejoining under a new member id");
     };
     t.after(() => (hosts.onStarted = undefined));
     const command = ["member", "replace", id, "--exec", hosts.command("?cluster=%c")];

@@ -40,7 +40,7 @@ async function write(
       const [key, value] = [`key ${number} ${at}`, `value ${number} ${at}`];
       const member = members[(number + at) % members.length] as ClusterMember;
       const request = { key: Buffer.from(key), value: Buffer.from(value) };
-      const answer = await member.client.call(METHODS.put, request, { deadlineMs: 3_000 });
+      const answer = await member.client.call(METHODS.put, request, { deadlineMs: 500 });
       if (answer.ok)
         acknowledged.push({ key, value, revision: answer.value.header?.revision ?? 0n });
     }

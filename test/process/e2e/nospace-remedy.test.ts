@@ -129,8 +129,7 @@ test("NOSPACE from a key index of 96 MiB, twice: delete and compact → the use 
   const limitBytes = 384 * 1024 * 1024;
   const cluster = await ProcessCluster.start("holdfast", {
     members: 1,
-    // Requests time out after two election timeouts. A busy machine needs longer to write 96 MiB.
-    flags: [`--memory-limit=${limitBytes}`, "--election-timeout=25000"],
+    flags: [`--memory-limit=${limitBytes}`],
     env: LAUNCHER_ENV,
   });
   t.after(() => cluster.dispose());
@@ -139,9 +138,8 @@ test("NOSPACE from a key index of 96 MiB, twice: delete and compact → the use 
   // The first round's tombstones are still in the index during the second.
   for (const round of ["first", "second"]) {
     await fill(client, round);
-    const patient = { deadlineMs: 60_000 };
-    const { header } = await client.must(METHODS.deleteRange, junk, patient);
-    await client.must(METHODS.compact, { revision: header.revision, physical: true }, patient);
+    const { header } = await client.must(METHODS.deleteRange, junk);
+    await client.must(METHODS.compact, { revision: header.revision, physical: true });
     await poll("no alarm", async () => (await client.must(METHODS.alarm, {})).alarms.length === 0);
     await poll(`the use falls below 70 % of the limit after the ${round} round`, async () => {
       const { body } = await http(`${member.clientUrl}/metrics`);

@@ -40,8 +40,7 @@ export const LOG_PERIOD_SECONDS = 4;
 const PERIODS = `--backup-log-period=${LOG_PERIOD_SECONDS}s --backup-period=30s`;
 export const BUCKET = "s3://bucket-1/prod";
 export const BACKUPS = ["directory", "own-directories", "bucket"];
-/** The default. A rolling restart stops if a host takes longer to start, as on a busy machine. */
-export const DEAD_AFTER_SECONDS = 60;
+export const DEAD_AFTER_SECONDS = 45;
 
 const schemeOf = (setup: Setup): string => (has(setup, "own-ca", "secret") ? "https" : "http");
 

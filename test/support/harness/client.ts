@@ -210,9 +210,8 @@ export class TestClient {
   async must<Q extends object, R extends object>(
     method: Method<Q, R>,
     request: Part<Q>,
-    options: { readonly deadlineMs?: number } = {},
   ): Promise<R> {
-    const answer = await this.call(method, request, { ...options, waitForReady: true });
+    const answer = await this.call(method, request, { waitForReady: true });
     if (answer.ok) return answer.value;
     throw new Error(`${method.path}: ${answer.refusal.code} ${answer.refusal.message}`);
   }

@@ -238,14 +238,10 @@ test("health: an endpoint accepts connections and never answers, as a former etc
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close());
   const endpoint = `http://127.0.0.1:${server.address().port}`;
-  // In a busy process, a short time limit can expire before the connection is noticed.
-  const again = (url: string) => (error) =>
-    error.isConnected ? Promise.reject(error) : httpGet(url, { timeoutMs: 10_000 });
-  const ask = (url: string) => httpGet(url, { timeoutMs: 300 }).catch(again(url));
   const problemsOf = async (fakes: readonly Fake[]): Promise<string> => {
     const reader = clusterReaderOf(fakes);
     const get = async (url: string): Promise<string> =>
-      url.startsWith(endpoint) ? (await ask(url)).body : reader.get(url);
+      url.startsWith(endpoint) ? (await httpGet(url, { timeoutMs: 300 })).body : reader.get(url);
     return assessPoll(await pollCluster({ ...reader, get }, [endpoint]), 7).problems.join();
   };
   assert.match(await problemsOf(PLAIN), /accepts connections but does not answer/);
