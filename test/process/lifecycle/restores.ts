@@ -228,6 +228,12 @@ async function returnOldDisks(site: Site, survivor: number, lost: readonly numbe
   await takeBack(site, survivor, lost);
 }
 
+/** The error of an empty host beside a recovered one. With flags to join, it is etcd's. */
+function refusalFor(flags: string, survivorUrl: string): string {
+  if (!flags.includes("cluster-state=existing")) return "runs the recovered";
+  return flags.includes(survivorUrl) ? "member count is unequal" : "cannot fetch cluster info";
+}
+
 /** All hosts but one are lost. If they return, they have their old disks. */
 export async function recover(site: Site, survivor: number, variant: string): Promise<void> {
   const isReturn = variant === "hosts-return";
@@ -253,11 +259,8 @@ export async function recover(site: Site, survivor: number, variant: string): Pr
     await site.start([survivor]);
     await site.sh(...lost.map((host) => `host start h${host} may-exit`));
     for (const host of lost) {
-      const says = (refusal: string): string => `grep -qE '${refusal}' h${host}/log`;
-      // A host that was added later has flags to join, and may fail with one of etcd's errors.
-      const joins = `grep -q cluster-state=existing h${host}/command`;
-      const etcdError = says("cannot fetch cluster info|member count is unequal");
-      await site.until(`${says("runs the recovered")} || { ${joins} && ${etcdError}; }`);
+      const flags = await site.sh(`cat h${host}/command`);
+      await site.until(`grep -q '${refusalFor(flags, site.url(survivor, 2380))}' h${host}/log`);
     }
     await site.sh(`host stop h${survivor}`, ...lost.map((host) => `host wipe h${host}`));
   }
