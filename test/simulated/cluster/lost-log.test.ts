@@ -1,5 +1,6 @@
 /** A member whose log is damaged or missing rejoins under a new ID, and no write is lost. */
 import assert from "node:assert/strict";
+import { dirname } from "node:path";
 import { test } from "node:test";
 import { Workload } from "./clients.ts";
 import { keepDataOf } from "./disaster.ts";
@@ -107,6 +108,21 @@ test("lost log: the process is killed after any segment while the log is set asi
     await cluster.until(() => isVoter(cluster, victim) && victim.id !== before, "it to come back");
     await cluster.close();
   }
+});
+
+test("lost log: the WAL volume is missing on all members → none starts, and their stores stay", async () => {
+  const cluster = await SimulatedCluster.start({ seed: 912, size: 3 });
+  await cluster.put("k", "v");
+  await cluster.run(1_000);
+  for (const node of cluster.nodes) node.crash();
+  for (const node of cluster.nodes) {
+    node.diskDelayMaxMs = 0;
+    await node.disk.remove(WAL);
+    await assert.rejects(cluster.settled(node.start()), /there is no WAL .* nothing was changed/);
+    const stores = (await node.disk.list(dirname(WAL))).filter((name) => name.startsWith("store"));
+    assert.deepEqual(stores, ["store"]);
+  }
+  cluster.abandon();
 });
 
 test("lost log: a sole member → refuses to start, and names the WAL", async () => {

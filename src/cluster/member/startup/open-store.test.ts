@@ -5,6 +5,7 @@ import { MemoryBackend } from "#fakes/memory-backend";
 import { EventLog } from "#integrity";
 import { openDataDirectory, writePeers } from "#datadir";
 import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
+import { EMPTY_LINEAGE, withDecision, writeLineage } from "#lineage";
 import { createWal, type Wal } from "#wal";
 import { emptyConfState, emptyPutRequest, encodeRaftRequest, EntryType, marshal } from "#wire";
 import { openLocalStore } from "../../../../test/support/fixtures/local-store.ts";
@@ -29,7 +30,7 @@ async function setUp(write: (wal: Wal) => Promise<void>, isMissing = false) {
   const logger = fakeLogger();
   const eventLog = await EventLog.open({ disk, path: paths.eventLog, clock, logger });
   let opened = 0;
-  const open = (forceNewCluster = false) =>
+  const open = (forceNewCluster = false, backend = new MemoryBackend()) =>
     openStore({
       forceNewCluster,
       disk,
@@ -37,9 +38,7 @@ async function setUp(write: (wal: Wal) => Promise<void>, isMissing = false) {
       eventLog,
       openBackend: () => {
         opened += 1;
-        return opened === 1 && !isMissing
-          ? Promise.reject(DAMAGE)
-          : Promise.resolve(new MemoryBackend());
+        return opened === 1 && !isMissing ? Promise.reject(DAMAGE) : Promise.resolve(backend);
       },
       openStore: openLocalStore,
     });
@@ -121,4 +120,29 @@ test("openStore: a WAL without its data directory → refused only if its writes
     await assert.rejects(open(), /the WAL in \S+ cannot be compared.*move that WAL aside/, start);
   await writePeers(disk, paths, { clusterId: 2n, id: 1n, members: [] });
   assert.equal((await open()).loss?.base?.index, 9, "the loss of only the store is repaired");
+});
+
+test("openStore: a single member has only its incomplete WAL → the error names the mount", async () => {
+  const confState = { ...emptyConfState(), voters: [1n] };
+  const { open } = await setUp(
+    (wal) => wal.installSnapshot({ index: 9, term: 1, confState }),
+    true,
+  );
+  await assert.rejects(open(), /the store is empty, but the WAL .* check --data-dir and its mount/);
+});
+
+test("openStore: the WAL is that of a peer → refused, and both members are named", async () => {
+  const { open, disk, paths } = await setUp(async () => {}, true);
+  await writePeers(disk, paths, { clusterId: 2n, id: 3n, members: [] });
+  await assert.rejects(open(), /the WAL in \S+ belongs to member 1 .* to member 3 of cluster 2/);
+});
+
+test("openStore: a restored store beside the WAL from before the restore → refused", async () => {
+  const { open } = await setUp(async () => {}, true);
+  const restored = new MemoryBackend();
+  const point = { index: 3, term: 1 };
+  restored.setApplied(point);
+  writeLineage(restored, withDecision(EMPTY_LINEAGE, { seed: "s", index: 3, waived: [] }), point);
+  await restored.commit();
+  await assert.rejects(open(false, restored), /the WAL in \S+ does not belong to the store/);
 });

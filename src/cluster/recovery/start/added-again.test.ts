@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { PeerReport } from "#peer-api";
 import { lineageOf } from "../../../../test/support/fixtures/lineage.ts";
-import { planNewRegistration } from "./added-again.ts";
+import { type ForeignWalFacts, planNewRegistration, planRejoin } from "./added-again.ts";
 
 const peerUrls = ["http://h3:2380"];
 const SELF = { id: 3n, clusterId: 9n, incarnation: "aa", peerUrls, lineage: lineageOf("a:5") };
@@ -47,4 +47,22 @@ for (const [name, change] of Object.entries<Partial<PeerReport>>({
 test("planNewRegistration: the host ran once without its volume → that member is replaced", () => {
   const note = noteAfter({ members: [{ ...ADDED, clientUrls: ["http://h3:2379"] }] });
   assert.deepEqual([note?.id, note?.recovery], [4n, "replace"]);
+});
+
+test("planRejoin: store and WAL are of two members of this host → it rejoins only if the leader has the writes of both", () => {
+  const peer = { ...ADDED, id: 2n, peerUrls: ["http://h2:2380"] };
+  const idAfter = (change: Partial<ForeignWalFacts>) =>
+    planRejoin({
+      ...{ kind: "wal-foreign", cause: new Error("foreign"), peerUrls, wallMs: 0 },
+      known: { clusterId: 9n, id: 3n, members: [] },
+      owner: { clusterId: 9n, nodeId: 4n },
+      ...{ lineage: lineageOf("a:5"), walWrites: lineageOf("a:7") },
+      reports: [{ ...LEADER, members: [peer, ADDED] }],
+      ...change,
+    })?.note.id;
+  assert.equal(idAfter({}), 4n);
+  assert.equal(idAfter({ lineage: lineageOf("a:8") }), undefined);
+  assert.equal(idAfter({ walWrites: lineageOf("a:8") }), undefined);
+  assert.equal(idAfter({ owner: { clusterId: 9n, nodeId: peer.id } }), undefined);
+  assert.equal(idAfter({ owner: { clusterId: 8n, nodeId: 4n } }), undefined);
 });
