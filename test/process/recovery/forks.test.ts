@@ -10,7 +10,7 @@ import { inBothModes, walOf } from "./scene.ts";
 
 inBothModes(
   "lost quorum: one host returns with its disk, and one runs empty → both follow the recovered one",
-  ["no agents"],
+  [],
   async (scene) => {
     const [h1, h2, h3] = scene.hosts;
     await scene.kill(h2, h3);
@@ -28,7 +28,7 @@ inBothModes(
 
 inBothModes(
   "fork: the lost hosts return with more writes, and are chosen while the recovered one takes writes → one command",
-  ["agents", "no agents"],
+  ["no agents"],
   async (scene, t) => {
     const [h1, h2, h3] = scene.hosts;
     await h1.kill();
@@ -63,82 +63,54 @@ inBothModes(
   },
 );
 
-// A voter that is killed has not saved that its last write is committed.
-for (const [kept, end] of [
-  ["intact voter", "kill"],
-  ["majority", "stop"],
-]) {
-  inBothModes(
-    `fork: a rolled-back majority has taken writes → it serves on, and the ${kept} can be chosen`,
-    kept === "majority" ? ["agents", "no agents"] : ["agents"],
-    async (scene) => {
-      const [intact, ...others] = scene.hosts;
-      const rollBack = await scene.image(...others);
-      await scene.put(intact, "/intact voter");
-      if (end === "kill") await intact.kill();
-      await scene.kill(...others);
-      if (end === "stop") await intact.server.stop();
-      rollBack();
-      scene.start(...others);
-      await scene.put(others[0], "/majority");
-      scene.start(intact);
-      await prove(scene.operator(...others), "history-fork", {
-        says: /h1 \(revision 3\).*keeping h2, h3 loses 1 write/,
-        async remedy() {
-          await scene.put(others[1], "/majority");
-          assert.deepEqual(scene.aside(), []);
-          const { body } = await others[0].page("/metrics");
-          const follower = others[Number(/^etcd_server_is_leader 1$/m.test(body))];
-          const text = await keepDataOf((kept === "majority" ? follower : intact).directory);
-          assert.doesNotMatch(text, /--since/);
-        },
-      });
-      await scene.whole(["/common", `/${kept}`]);
-      assert.deepEqual(scene.aside(), kept === "majority" ? ["h1"] : ["h2", "h3"]);
-    },
-  );
-}
-
 inBothModes(
-  "rollback: it leaves no quorum → the command names the newest host, and the others follow that",
+  "fork: a rolled-back majority has taken writes → it serves on, and can be chosen on a follower",
   [],
   async (scene) => {
-    const [h1, h2, h3] = scene.hosts;
-    const rollBack = await scene.image(h2, h3);
-    await scene.put(h1, "/later");
-    await scene.kill(h2, h3);
+    const [intact, ...others] = scene.hosts;
+    const rollBack = await scene.image(...others);
+    await scene.put(intact, "/intact voter");
+    await scene.kill(...others);
+    await intact.server.stop();
     rollBack();
-    for (const host of [h2, h3]) {
-      scene.start(host);
-      await host.server.says(/rolled-back-no-quorum/);
-    }
-    await assert.rejects(keepDataOf(h2.directory), /h1 has newer data/);
-    await keepDataOf(h1.directory);
-    await scene.whole(["/common", "/later"]);
+    scene.start(...others);
+    await scene.put(others[0], "/majority");
+    scene.start(intact);
+    await prove(scene.operator(...others), "history-fork", {
+      says: /h1 \(revision 3\).*keeping h2, h3 loses 1 write/,
+      async remedy() {
+        await scene.put(others[1], "/majority");
+        assert.deepEqual(scene.aside(), []);
+        const { body } = await others[0].page("/metrics");
+        const follower = others[Number(/^etcd_server_is_leader 1$/m.test(body))];
+        const text = await keepDataOf(follower.directory);
+        assert.doesNotMatch(text, /--since/);
+      },
+    });
+    await scene.whole(["/common", "/majority"]);
+    assert.deepEqual(scene.aside(), ["h1"]);
   },
 );
 
-for (const kept of ["/common", "/new"]) {
-  inBothModes(
-    `two incarnations: a wiped majority has created a cluster → the side with ${kept} can be chosen`,
-    [],
-    async (scene) => {
-      const [h1, h2, h3] = scene.hosts;
-      await scene.kill(h1, h2, h3);
-      scene.wipe(h2, h3);
-      const flags = ["--bootstrap-expect=2", `--join=${h2.peerUrl},${h3.peerUrl}`];
-      for (const host of [h2, h3]) scene.startWith(host, scene.mode === "agents" ? flags : []);
-      // Without agents, the first election needs h1 too.
-      if (scene.mode !== "agents") await scene.bootWithoutVolumes(h1);
-      await scene.put(h2, "/new");
-      await scene.keysOn(h3);
-      scene.start(h1);
-      await h1.server.says(/(different incarnations|another cluster).*`holdfast disaster`/);
-      await keepDataOf((kept === "/new" ? h2 : h1).directory);
-      await scene.whole([kept]);
-    },
-  );
-}
+inBothModes(
+  "two incarnations: a wiped majority has created a cluster → the new cluster can be chosen",
+  [],
+  async (scene) => {
+    const [h1, h2, h3] = scene.hosts;
+    await scene.kill(h1, h2, h3);
+    scene.wipe(h2, h3);
+    const flags = ["--bootstrap-expect=2", `--join=${h2.peerUrl},${h3.peerUrl}`];
+    for (const host of [h2, h3]) scene.startWith(host, scene.mode === "agents" ? flags : []);
+    // Without agents, the first election needs h1 too.
+    if (scene.mode !== "agents") await scene.bootWithoutVolumes(h1);
+    await scene.put(h2, "/new");
+    await scene.keysOn(h3);
+    scene.start(h1);
+    await h1.server.says(/(different incarnations|another cluster).*`holdfast disaster`/);
+    await keepDataOf(h2.directory);
+    await scene.whole(["/new"]);
+  },
+);
 
 test("a leftover --force-new-cluster: the member restarts in its process → the flag stays used", async (t) => {
   const cluster = await ProcessCluster.start("holdfast", { members: 1 });

@@ -96,16 +96,17 @@ export class Scene {
     for (const path of volumesOf(host)) renameSync(`${path}.unmounted`, path);
   }
 
-  async snapshot(host: Host, name = "snapshot"): Promise<string> {
-    const path = `${host.directory}.${name}`;
+  async snapshot(host: Host): Promise<string> {
+    const path = `${host.directory}.snapshot`;
     await this.operator(host).ctl(`snapshot save ${path}`);
     return path;
   }
 
   /** If `members` is empty, the restore keeps its default name and peer URL. */
-  restore(host: Host, file: string, members = [host], flags = [`--wal-dir=${walOf(host)}`]): void {
+  restore(host: Host, file: string, members: readonly Host[], flags: string[] = []): void {
     const { program, args } = holdfastCommand();
-    const words = ["utl", "snapshot", "restore", file, `--data-dir=${host.directory}`, ...flags];
+    const words = ["utl", "snapshot", "restore", file, `--data-dir=${host.directory}`];
+    words.push(`--wal-dir=${walOf(host)}`, ...flags);
     if (members.length > 0) {
       words.push(`--name=${host.name}`, `--initial-advertise-peer-urls=${host.peerUrl}`);
       words.push(`--initial-cluster=${listOf(members)}`);

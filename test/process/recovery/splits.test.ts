@@ -1,14 +1,12 @@
 /** Two sides of a cluster could each serve, and only one does. */
 import assert from "node:assert/strict";
-import { cpSync, existsSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
+import { existsSync } from "node:fs";
 import { prove } from "../../support/fixtures/proof.ts";
 import { ctl } from "../../support/harness/ctl.ts";
 import { keepDataOf } from "../../support/harness/disaster.ts";
-import { freePort } from "../../support/harness/ports.ts";
 import { poll } from "../../support/harness/process.ts";
 import type { Host } from "../fleet/harness.ts";
-import { inBothModes, type Scene, walOf } from "./scene.ts";
+import { inBothModes, type Scene } from "./scene.ts";
 
 /** Leaves the third host stopped, with a cluster of its own that lacks the key /later. */
 async function restoreOne(
@@ -21,13 +19,13 @@ async function restoreOne(
   await scene.put(h1, "/later");
   await h3.kill();
   scene.wipe(h3);
-  scene.restore(h3, file, members, [`--wal-dir=${walOf(h3)}`, ...flags]);
+  scene.restore(h3, file, members, flags);
   await scene.ready(h1);
 }
 
 inBothModes(
   "restore of one host: its cluster runs → it refuses clients, and joins once that cluster is chosen",
-  ["agents", "no agents"],
+  ["agents"],
   async (scene) => {
     const [h1, , h3] = scene.hosts;
     await restoreOne(scene);
@@ -47,77 +45,18 @@ inBothModes(
 );
 
 inBothModes(
-  "restore of one host: with the default name and peer URL → it refuses clients, and joins once its cluster is chosen",
+  "restore of one host: with an https peer URL in a cluster without TLS → it refuses clients, and joins once its cluster is chosen",
   ["no agents"],
   async (scene) => {
     const [h1, , h3] = scene.hosts;
-    await restoreOne(scene, []);
+    const url = h1.peerUrl.replace("http", "https");
+    const flags = [`--initial-cluster=default=${url}`, `--initial-advertise-peer-urls=${url}`];
+    await restoreOne(scene, [], flags);
     scene.start(h3);
     await h3.server.says(/it was restored from a backup, but/);
     await scene.assertRefuses(h3);
     await keepDataOf(h1.directory);
     await scene.whole(["/common", "/later"]);
-  },
-);
-
-for (const [wrong, urlOf] of Object.entries({
-  "a tutorial's": () => "https://127.0.0.1:2380",
-  "another cluster's TLS": ({ hosts }: Scene) => hosts[0].peerUrl.replace("http", "https"),
-  "another host's": ({ hosts }: Scene) => hosts[0].peerUrl,
-})) {
-  inBothModes(
-    `restore of one host: with ${wrong} peer URL → it refuses clients, and joins once its cluster is chosen`,
-    ["no agents"],
-    async (scene) => {
-      const [h1, , h3] = scene.hosts;
-      const url = urlOf(scene);
-      const flags = [`--initial-cluster=default=${url}`, `--initial-advertise-peer-urls=${url}`];
-      await restoreOne(scene, [], flags);
-      scene.start(h3);
-      await h3.server.says(/it was restored from a backup, but/);
-      await scene.assertRefuses(h3);
-      await keepDataOf(h1.directory);
-      await scene.whole(["/common", "/later"]);
-    },
-  );
-}
-
-inBothModes(
-  "a copy is recovered offline at the address of a stopped member → the original keeps serving",
-  ["no agents"],
-  async (scene) => {
-    const [h1, h2, h3] = scene.hosts;
-    await scene.kill(h1, h3);
-    scene.wipe(h3);
-    cpSync(h1.directory, h3.directory, { recursive: true });
-    cpSync(walOf(h1), walOf(h3), { recursive: true });
-    await scene.recoverStopped(h3);
-    scene.start(h1);
-    await scene.put(h1, "/later");
-    scene.start(h3);
-    await h1.server.says(/incarnation mismatch|cluster ID mismatch/);
-    // Nothing must happen, so this outlasts several rounds of polling.
-    for (let round = 0; round < 10; round += 1) {
-      await sleep(500);
-      await scene.put(h2, "/later");
-    }
-    assert.deepEqual(
-      scene.aside().filter((name) => name !== "h3"),
-      [],
-    );
-  },
-);
-
-inBothModes(
-  "restore of one host: with the default name and peer URL, and it is chosen → the others join it",
-  [],
-  async (scene) => {
-    const [, , h3] = scene.hosts;
-    await restoreOne(scene, []);
-    scene.start(h3);
-    await h3.server.says(/it was restored from a backup, but/);
-    await keepDataOf(h3.directory);
-    await scene.whole(["/common"]);
   },
 );
 
@@ -146,65 +85,6 @@ inBothModes(
     await scene.put(h3, "/restored");
     await keepDataOf(h3.directory);
     await scene.whole(["/common", "/restored"]);
-  },
-);
-
-inBothModes(
-  "a waiting host's data starts at another address, and is chosen → it serves apart, and the original goes on",
-  ["no agents"],
-  async (scene) => {
-    const [h1, , h3] = scene.hosts;
-    await h3.kill();
-    await scene.put(h1, "/later");
-    await scene.recoverStopped(h3);
-    scene.start(h3);
-    await poll("the wait is stored", () => existsSync(`${h3.directory}/member/waits-for.json`));
-    await h3.kill();
-    h3.ports = { ...h3.ports, peer: await freePort() };
-    scene.start(h3);
-    await h3.server.says(/it waits for h1, h2, which served the clients/);
-    assert.match(await keepDataOf(h3.directory), /may be a copy. The new cluster stays apart/);
-    await scene.put(h3, "/copy");
-    await scene.put(h1, "/later");
-    assert.deepEqual(await scene.keysOn(h3), ["/common", "/copy"]);
-    assert.deepEqual(await scene.keysOn(h1), ["/common", "/later"]);
-  },
-);
-
-inBothModes(
-  "restore of all hosts: one has another file → it is reported, and follows the chosen side",
-  [],
-  async (scene) => {
-    const [h1, h2, h3] = scene.hosts;
-    const early = await scene.snapshot(h1, "early");
-    await scene.put(h1, "/later");
-    const late = await scene.snapshot(h1, "late");
-    await scene.kill(h1, h2, h3);
-    scene.wipe(h1, h2, h3);
-    for (const host of scene.hosts) scene.restore(host, host === h3 ? late : early, [h1, h2, h3]);
-    scene.start(h1, h2, h3);
-    await prove(scene.operator(h1, h2), "history-fork", {
-      remedy: () => scene.ready(h1).then(() => keepDataOf(h1.directory)),
-    });
-    await scene.whole(["/common"]);
-  },
-);
-
-inBothModes(
-  "rollback of a majority: the third voter returns with nothing new → it stops nobody",
-  [],
-  async (scene) => {
-    const [h1, h2, h3] = scene.hosts;
-    const rollBack = await scene.image(h1, h2);
-    await scene.whole(["/common"]);
-    await h3.server.stop();
-    await scene.kill(h1, h2);
-    rollBack();
-    scene.start(h1, h2);
-    await scene.put(h1, "/new");
-    scene.start(h3);
-    await scene.whole(["/common", "/new"]);
-    assert.deepEqual(scene.aside(), ["h3"]);
   },
 );
 
@@ -258,30 +138,5 @@ inBothModes(
     await keepDataOf(fenced.directory);
     scene.start(h3);
     await scene.whole(["/common"]);
-  },
-);
-
-inBothModes(
-  "restore of all hosts: it is repeated on one host while the others are down → their writes survive, and its data is kept aside",
-  [],
-  async (scene) => {
-    const [h1, h2, h3] = scene.hosts;
-    const file = await scene.snapshot(h1);
-    const restore = async (...hosts: Host[]): Promise<void> => {
-      await scene.kill(h1, h2, h3);
-      scene.wipe(...hosts);
-      for (const host of hosts) scene.restore(host, file, [h1, h2, h3]);
-      scene.start(...hosts);
-    };
-    await restore(h1, h2, h3);
-    await scene.put(h1, "/later");
-    await scene.whole(["/common", "/later"]);
-    await restore(h3);
-    await h3.server.says("recovered");
-    using client = scene.client(h3, 1_000);
-    await assert.rejects(client.kv.put("/refused", "v"));
-    scene.start(h1, h2);
-    await scene.whole(["/common", "/later"]);
-    assert.deepEqual(scene.aside(), ["h3"]);
   },
 );

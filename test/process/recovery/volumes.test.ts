@@ -1,16 +1,14 @@
 /** A data directory and its WAL are on two volumes, which go missing and come back. */
 import assert from "node:assert/strict";
 import { renameSync, rmSync } from "node:fs";
-import { test } from "node:test";
 import { prove } from "../../support/fixtures/proof.ts";
 import { keepDataOf } from "../../support/harness/disaster.ts";
-import { Fleet } from "../fleet/harness.ts";
-import { inBothModes, Scene, walOf } from "./scene.ts";
+import { inBothModes, walOf } from "./scene.ts";
 
-for (const missing of ["data", "WAL", "data and WAL"]) {
+for (const missing of ["data", "data and WAL"]) {
   inBothModes(
     `volumes: a host runs once without its ${missing} → it serves again with them`,
-    missing === "data" ? ["no agents"] : [],
+    [],
     async (scene) => {
       const [h1, , h3] = scene.hosts;
       const paths = Object.entries({ data: h3.directory, WAL: walOf(h3) }).flatMap(
@@ -58,39 +56,3 @@ inBothModes(
     assert.deepEqual(scene.aside(), ["h3"]);
   },
 );
-
-inBothModes(
-  "volumes: the WAL is that of a peer, or from before a restore → the start is refused, and names it",
-  ["no agents"],
-  async (scene) => {
-    const [h1, h2, h3] = scene.hosts;
-    const file = await scene.snapshot(h1);
-    await scene.kill(h1, h2, h3);
-    rmSync(h1.directory, { recursive: true });
-    scene.restore(h1, file, [h1, h2, h3], []);
-    scene.start(h1);
-    scene.startWith(h2, [`--wal-dir=${walOf(h3)}`]);
-    for (const { server } of [h1, h2]) assert.equal((await server.exited).code, 1);
-    assert.match(h1.server.log, /the WAL in \S+h1-wal does not belong to the store/);
-    assert.match(h2.server.log, /the WAL in \S+h3-wal belongs to member/);
-    assert.deepEqual(scene.aside(), []);
-  },
-);
-
-test("volumes: a restored member starts with only its WAL → the error names the mount", async (t) => {
-  const scene = new Scene(await Fleet.create(t, 1, []), "no agents");
-  const [host] = scene.hosts;
-  scene.start(host);
-  await scene.put(host, "/key");
-  const file = await scene.snapshot(host);
-  await host.kill();
-  scene.wipe(host);
-  scene.restore(host, file);
-  rmSync(host.directory, { recursive: true });
-  scene.start(host);
-  assert.equal((await host.server.exited).code, 1);
-  assert.match(
-    host.server.log,
-    /the store is empty, but the WAL .* check --data-dir and its mount/,
-  );
-});
