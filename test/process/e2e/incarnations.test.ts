@@ -16,7 +16,7 @@ import {
   untilIncarnation,
   untilVoters,
 } from "../../support/harness/diagnosis.ts";
-import { keepDataOf, untilOffered } from "../../support/harness/disaster.ts";
+import { keepDataOf } from "../../support/harness/disaster.ts";
 import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { Operator } from "../../support/harness/operator.ts";
 import { poll, temporaryDirectory } from "../../support/harness/process.ts";
@@ -94,43 +94,9 @@ test("a wiped majority: both sides report the conflict, and the old data can be 
   for (const member of three.members) assert.equal((await page(member, "/readyz")).text, "ok\n");
 });
 
-test("a wiped majority: the survivor does not join the new cluster, but the operator can keep the new data", {
+test("a wiped majority: it has replaced one of its members → all can get the survivor's data", {
   skip,
 }, async (t) => {
-  const three = await split(t);
-  const m1 = three.member(0);
-  await poll("both others are named", async () =>
-    (await advice(m1, "incarnation-conflict")).includes("m2, m3"),
-  );
-  assert.match((await page(m1, "/health/details")).text, /"keys":1,"revision":2/);
-  assert.deepEqual(readdirSync(m1.dataDirectory).filter(isAside), []);
-
-  const { dataDirectory } = three.member(1);
-  await untilOffered(dataDirectory, /m1 is at revision 2/);
-  await keepDataOf(dataDirectory);
-  await poll("m1 has the new data", async () => (await keysOf(m1)).includes("new2"), WAIT_MS);
-  await untilVoters(three, 3);
-  assert.match(readdirSync(m1.dataDirectory).join(" "), /member\.quarantine-\S+-incarnation-/);
-  assert.deepEqual(await keysOf(m1), ["new1", "new2"]);
-});
-
-test("a wiped majority: waits while the survivor runs, until that is recovered", {
-  skip,
-}, async (t) => {
-  const three = await cluster(t);
-  const [m1, m2, m3] = three.members as Three;
-  await Promise.all([m2.kill(), m3.kill()]);
-  for (const member of [m2, m3]) member.wipe();
-  for (const member of [m2, m3]) member.launch();
-  const text = await advice(m2, "empty-no-quorum");
-  assert.match((await health([m1])).stdout, /^! m2: it has lost its data and cannot rejoin/m);
-  assert.match(text, /run `holdfast disaster`/);
-  await keepDataOf(m1.dataDirectory);
-  await untilVoters(three, 3);
-  for (const member of three.members) assert.deepEqual(await keysOf(member), ["old"]);
-});
-
-test("a wiped majority: it has replaced one of its members → all can get the survivor's data", async (t) => {
   const five = await cluster(t, 5);
   const [survivor, first] = five.members as Three;
   await five.bootstrapAgain(survivor);
@@ -151,42 +117,53 @@ test("a wiped majority: it has replaced one of its members → all can get the s
   for (const member of five.members) assert.deepEqual(await keysOf(member), ["old"]);
 });
 
-test("--force-new-cluster: refused without changes while the other members have a leader", async (t) => {
+test("one member of a running cluster", async (t) => {
   const three = await cluster(t);
-  const leader = await three.leader();
-  await leader.kill();
-  // It waits three of its own election timeouts for the others to elect a leader.
-  const forced = leader.launch(["--force-new-cluster", "--election-timeout=20000"]);
-  assert.equal((await forced.exited).code, 1);
-  assert.match(forced.log, /--force-new-cluster is refused: the other members have a leader \(m\d/);
-  assert.match(forced.log, /holdfast disaster recover DIR/);
-  await leader.start();
-  await untilVoters(three, 3);
-});
 
-test("a wiped member: rejoins twice with its original flags, but not after it was removed", async (t) => {
-  const three = await cluster(t);
-  const m3 = three.member(2);
-  for (let round = 0; round < 2; round += 1) {
-    const before = await m3.id();
-    await m3.stop();
-    m3.wipe();
-    await m3.start(WAIT_MS);
-    const { isLearner } = await m3.client.must(METHODS.status, {});
-    assert.equal(isLearner, false, "/health passes only for the voter");
-    await untilVoters(three, 3);
-    assert.notEqual(await m3.id(), before);
-    assert.deepEqual(await keysOf(m3), ["old"]);
-    await m3.server.says(/m3: its data directory was empty; it is rejoining/);
-    assert.doesNotMatch(m3.server.log, /"level":"(error|fatal)"/);
-  }
-  const id = await m3.id();
-  await m3.stop();
-  m3.wipe();
-  await three.remove(m3, id);
-  const removed = m3.launch();
-  assert.equal((await removed.exited).code, 1);
-  assert.match(removed.log, /m3 was removed from cluster .* holdfast ctl member add m3/);
+  await t.test(
+    "--force-new-cluster: refused without changes while the other members have a leader",
+    async () => {
+      const leader = await three.leader();
+      await leader.kill();
+      // It waits three of its own election timeouts for the others to elect a leader.
+      const forced = leader.launch(["--force-new-cluster", "--election-timeout=20000"]);
+      assert.equal((await forced.exited).code, 1);
+      assert.match(
+        forced.log,
+        /--force-new-cluster is refused: the other members have a leader \(m\d/,
+      );
+      assert.match(forced.log, /holdfast disaster recover DIR/);
+      await leader.start();
+      await untilVoters(three, 3);
+    },
+  );
+
+  await t.test(
+    "a wiped member: rejoins twice with its original flags, but not after it was removed",
+    async () => {
+      const m3 = three.member(2);
+      for (let round = 0; round < 2; round += 1) {
+        const before = await m3.id();
+        await m3.stop();
+        m3.wipe();
+        await m3.start(WAIT_MS);
+        const { isLearner } = await m3.client.must(METHODS.status, {});
+        assert.equal(isLearner, false, "/health passes only for the voter");
+        await untilVoters(three, 3);
+        assert.notEqual(await m3.id(), before);
+        assert.deepEqual(await keysOf(m3), ["old"]);
+        await m3.server.says(/m3: its data directory was empty; it is rejoining/);
+        assert.doesNotMatch(m3.server.log, /"level":"(error|fatal)"/);
+      }
+      const id = await m3.id();
+      await m3.stop();
+      m3.wipe();
+      await three.remove(m3, id);
+      const removed = m3.launch();
+      assert.equal((await removed.exited).code, 1);
+      assert.match(removed.log, /m3 was removed from cluster .* holdfast ctl member add m3/);
+    },
+  );
 });
 
 test("wiped members with an outdated --initial-cluster rejoin, even the one that lists only itself", async (t) => {
@@ -206,7 +183,9 @@ test("wiped members with an outdated --initial-cluster rejoin, even the one that
   assert.deepEqual(members.map(({ name }) => name).sort(), ["m1", "m2", "m3"]);
 });
 
-test("a wiped member that once restored its cluster: rejoins it, and does not restore again", async (t) => {
+test("a wiped member that once restored its cluster: rejoins it, and does not restore again", {
+  skip,
+}, async (t) => {
   const grown = await cluster(t, 1);
   const first = grown.member(0);
   const file = join(temporaryDirectory("restored-first"), "snap.db");

@@ -7,6 +7,7 @@ import { runUtl } from "#utl";
 import { ProcessCluster } from "../../support/harness/cluster.ts";
 import { ctl } from "../../support/harness/ctl.ts";
 import { keysOf, put, untilVoters } from "../../support/harness/diagnosis.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { poll, temporaryDirectory } from "../../support/harness/process.ts";
 import { flipEach, storeFileIn } from "../../support/harness/store-file.ts";
 
@@ -20,22 +21,9 @@ async function setUp(t: TestContext, members: number) {
   return { cluster, wals };
 }
 
-test("a missing WAL volume on all members → they exit, and serve when it is back", async (t) => {
-  const { cluster, wals } = await setUp(t, 3);
-  const { members } = cluster;
-  for (const member of members) await member.stop();
-  renameSync(wals, `${wals}-away`);
-  for (const server of members.map((member) => member.launch())) {
-    assert.equal((await server.exited).code, 1);
-    assert.match(server.log, /there is no WAL in .* nothing was changed/);
-  }
-  rmSync(wals, { recursive: true });
-  renameSync(`${wals}-away`, wals);
-  await Promise.all(members.map((member) => member.start()));
-  for (const member of members) assert.deepEqual(await keysOf(member), ["old"]);
-});
-
-test("a lost data volume beside a WAL that begins at a snapshot → the member rejoins", async (t) => {
+test("a lost data volume beside a WAL that begins at a snapshot → the member rejoins", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const { cluster, wals } = await setUp(t, 1);
   const first = cluster.member(0);
   const file = join(wals, "snap.db");

@@ -3,11 +3,14 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { Fleet } from "./harness.ts";
 
 const SHORT_LOG = ["--snapshot-count=5", "--snapshot-catchup-entries=1"];
 
-test("fleet: a host returns without its store, after all its peers were replaced → it stands by", async (t) => {
+test("fleet: a host returns without its store, after all its peers were replaced → it stands by", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const flags = ["--size=3", "--dead-after=3s", ...SHORT_LOG];
   const fleet = await Fleet.create(t, 6, flags);
   const [h1, h2, lost, ...later] = fleet.members;

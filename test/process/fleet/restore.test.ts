@@ -3,10 +3,13 @@ import assert from "node:assert/strict";
 import { cpSync, existsSync, globSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { poll } from "../../support/harness/process.ts";
 import { Fleet, type Host } from "./harness.ts";
 
-test("fleet: one host's backups are stale, and a standby keeps running → the newest state is restored", async (t) => {
+test("fleet: one host's backups are stale, and a standby keeps running → the newest state is restored", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const fleet = await Fleet.create(t, 4, ["--size=3", "--bootstrap-expect=3"]);
   const locationOf = ({ directory }: Host): string => `${directory}-backups`;
   const start = (host: Host): Host => {

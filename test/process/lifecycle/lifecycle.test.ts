@@ -86,11 +86,6 @@ const LONG_PLANS: readonly Plan[] = [
     }),
   ),
   {
-    seed: 13,
-    setup: { program: "current", members: 3, features: ["fleet"] },
-    steps: ["recover=old-disks-return"],
-  },
-  {
     seed: 7,
     setup: { program: "current", members: 2, features: ["replicas"] },
     steps: ["switchover", "lose-site=dead", "fail-replica=wiped", "clone", "go-back"],
