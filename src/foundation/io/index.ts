@@ -38,3 +38,4 @@ export { backoffMs, sleep, waitAtMost, yieldToLoop } from "./waiting.ts";
 export { SyncTimer } from "./sync-timer.ts";
 export { DATA_NAMES } from "./data-names.ts";
 export { UPGRADE_PROTOCOL } from "./http-stream.ts";
+export { allowsOrigin, type PageOrigins, refusalOfPage } from "./web-pages.ts";

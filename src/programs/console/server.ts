@@ -78,6 +78,7 @@ async function respond(
   };
   try {
     checkHost(request.headers, [options.host.toLowerCase(), ...(options.allowedHosts ?? [])]);
+    if (request.method === "POST" || "origin" in request.headers) checkOrigin(request.headers);
     const methods = isCall ? ["POST"] : ["GET", "HEAD"];
     if (!methods.includes(request.method ?? ""))
       throw new RequestRefused("invalid", `Use ${methods[0]}.`);
@@ -85,7 +86,6 @@ async function respond(
       const { type, body } = await assetAt(path);
       return send(200, type, body);
     }
-    checkOrigin(request.headers);
     const gone = new AbortController();
     response.on("close", () => gone.abort());
     const result = await call(path.slice(API.length), request, gone.signal, sessions, options);

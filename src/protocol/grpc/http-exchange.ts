@@ -9,8 +9,10 @@ import {
   type HttpRequest,
   type HttpResponse,
   type Logger,
+  type PageOrigins,
   type PeerInfo,
   plainResponse,
+  refusalOfPage,
 } from "#io";
 import type { Exchange } from "./exchange.ts";
 import { KEPT_MESSAGE_BYTES } from "./limits.ts";
@@ -20,6 +22,7 @@ export interface HttpExchangeOptions {
   readonly http2: Http2Connection<Exchange>;
   readonly peer: PeerInfo;
   readonly handler: HttpHandler;
+  readonly pageOrigins: PageOrigins | undefined;
   readonly bodyBytesMax: number;
   readonly budget: BufferBudget;
   readonly logger: Logger;
@@ -105,7 +108,9 @@ export class HttpExchange implements Exchange {
         else this.#onGone = run;
       },
     };
-    void this.#answer(request);
+    const refusal = refusalOfPage(request, this.#options.pageOrigins);
+    if (refusal === undefined) void this.#answer(request);
+    else this.#send(plainResponse(403, refusal));
   }
 
   async #answer(request: HttpRequest): Promise<void> {

@@ -36,6 +36,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   readonly #handshakeDelay: ServerShared["handshakeDelay"];
   readonly #registry: MethodRegistry;
   readonly #onHttpRequest: HttpHandler | undefined;
+  readonly #pageOrigins: GrpcServerOptions["pageOrigins"];
   readonly #logger: Logger;
   readonly #keepalive: Keepalive;
   readonly #driver: Driver;
@@ -70,6 +71,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
     this.onCallEnded = options.onCallEnded;
     this.#registry = shared.registry;
     this.#onHttpRequest = options.onHttpRequest;
+    this.#pageOrigins = options.pageOrigins;
     this.#logger = options.logger;
     this.#keepalive = new Keepalive(shared.keepalive);
     this.http2 = new Http2Connection({ role: "server", limits: this.limits.http2, events: this });
@@ -152,6 +154,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
         http2: this.http2,
         peer: this.peer,
         handler: this.#onHttpRequest,
+        pageOrigins: this.#pageOrigins,
         bodyBytesMax: this.limits.httpBodyBytesMax,
         budget: this.budget,
         logger: this.#logger,

@@ -1,6 +1,6 @@
 /** Options of a gRPC server, and the state that its connections share. */
 import type { Code } from "#errors";
-import type { Clock, HttpHandler, Logger, Timers } from "#io";
+import type { Clock, HttpHandler, Logger, PageOrigins, Timers } from "#io";
 import type { FlushQueue } from "./flush-queue.ts";
 import type { KeepaliveOptions } from "./keepalive.ts";
 import type { GrpcLimits } from "./limits.ts";
@@ -19,6 +19,12 @@ export interface GrpcServerOptions {
   readonly logger: Logger;
   /** Handles requests that are not gRPC (FR-11). Without it they get status 415. */
   readonly onHttpRequest?: HttpHandler;
+  /**
+   * The web pages whose requests reach `onHttpRequest`. Default: none. gRPC calls are not checked:
+   * a browser sends their content type only if an OPTIONS request was granted, and a gRPC-Web proxy
+   * passes on the origins that its own settings allow.
+   */
+  readonly pageOrigins?: PageOrigins;
   /** Decompresses gzip requests, which are rejected without it. Responses are never compressed. */
   readonly gunzip?: Gunzip;
   /** Called once for every call, however it ends. */

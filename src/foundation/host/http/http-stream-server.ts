@@ -7,6 +7,7 @@ import {
   type HttpStreamRequest,
   type HttpStreamResponse,
   type Logger,
+  refusalOfPage,
   UPGRADE_PROTOCOL,
 } from "#io";
 import { AcceptedServer } from "./accepted-server.ts";
@@ -85,7 +86,10 @@ export class HttpStreamServer {
     try {
       const target = URL.parse(message.url ?? "/", "http://localhost");
       if (target === null) return response.send(400, PLAIN, "400 bad request target\n");
-      await this.#handler(neutral(message, target), response);
+      const request = neutral(message, target);
+      const refusal = refusalOfPage(request);
+      if (refusal !== undefined) return response.send(403, PLAIN, refusal);
+      await this.#handler(request, response);
     } catch (error) {
       if (answer.destroyed || answer.headersSent) return void answer.destroy();
       this.#logger.error("HTTP request failed", {

@@ -8,8 +8,10 @@ import {
   type HttpRequest,
   type HttpResponse,
   type Logger,
+  type PageOrigins,
   type PeerInfo,
   plainResponse,
+  refusalOfPage,
   type UnreadResponse,
 } from "#io";
 import { AcceptedServer } from "./accepted-server.ts";
@@ -37,6 +39,7 @@ export interface Http1Options {
   /** Largest request body or WebSocket message. A larger body gets 413 and is disconnected. */
   readonly bodyBytesMax?: number | undefined;
   readonly logger: Logger;
+  readonly pageOrigins?: PageOrigins | undefined;
   readonly unread?: Set<UnreadResponse> | undefined;
 }
 
@@ -49,7 +52,12 @@ export class Http1Server {
   readonly #unread: Set<UnreadResponse>;
 
   constructor(handler: HttpHandler, options: Http1Options) {
-    this.#handler = handler;
+    this.#handler = (request) => {
+      const refusal = refusalOfPage(request, options.pageOrigins);
+      return refusal === undefined
+        ? handler(request)
+        : Promise.resolve(plainResponse(403, refusal));
+    };
     this.#logger = options.logger;
     this.#unread = options.unread ?? new Set();
     this.#bodyBytesMax = options.bodyBytesMax ?? BODY_BYTES_DEFAULT;

@@ -12,6 +12,7 @@ import type {
   HttpStreamHandler,
   Listener,
   Logger,
+  PageOrigins,
   UnreadResponse,
 } from "#io";
 import type { ClientCertificates } from "../credentials/client-certificates.ts";
@@ -63,6 +64,8 @@ export interface ListenOptions {
    * are closed.
    */
   readonly http?: HttpHandler;
+  /** The web pages whose requests reach `http`. Default: none. None ever reach `streams`. */
+  readonly pageOrigins?: PageOrigins;
   /** Largest request body that `http` is given. */
   readonly httpBodyBytesMax?: number;
   /** Gets the HTTP/1.1 connections that have been sent a large or streamed response. */
@@ -148,6 +151,7 @@ class Acceptor {
         bodyBytesMax,
         logger,
         unread,
+        pageOrigins: options.pageOrigins,
       }).server;
   }
 

@@ -2,6 +2,8 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { refusalOfPage } from "#io";
+import { joinHeaders } from "./http-body.ts";
 
 export interface TextServerOptions {
   readonly address: { readonly host: string | undefined; readonly port: number };
@@ -19,7 +21,11 @@ export async function serveText(
   options: TextServerOptions,
 ): Promise<Disposable & { port: number }> {
   const server = createServer((request, response) => {
-    const [status, body] = options.answer(request.url?.split("?")[0] ?? "");
+    const { method = "GET", url = "" } = request;
+    const headers = joinHeaders(request.headers);
+    const refusal = refusalOfPage({ method, headers, peer: { isTls: false } });
+    const [status, body] =
+      refusal === undefined ? options.answer(url.split("?")[0] ?? "") : [403, refusal];
     response.writeHead(status, { "content-type": options.contentType }).end(body);
   });
   server.maxConnections = options.connectionsMax;

@@ -118,6 +118,7 @@ function startGrpc(
     timers: systemTimers,
     logger: logger.child("grpc"),
     ...(config.listenClientHttpUrls.length === 0 && { onHttpRequest: ports.clientListener.http }),
+    pageOrigins: config.flags.cors,
     limits: options.grpcLimits,
     keepalive: config.keepalive,
     gunzip,

@@ -83,6 +83,7 @@ export async function bindClientPorts(
   ): Promise<string[]> => {
     const bound = await listen({
       httpBodyBytesMax: httpBodyBytesMax(config),
+      pageOrigins: config.flags.cors,
       ...{ urls, gate, logger, unread },
       reusePort: config.flags["socket-reuse-port"],
       prefersHttp1,
@@ -144,6 +145,7 @@ function httpOnly(
       // Allow pings at any rate, since plain HTTP/2 clients do not follow gRPC's limits.
       keepalive: { permitWithoutStream: true, minTimeMs: 0 },
       onHttpRequest: http,
+      pageOrigins: config.flags.cors,
     });
     server.serve(connection);
   };
