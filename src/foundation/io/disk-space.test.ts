@@ -16,7 +16,7 @@ test("diskSpaceOf: no size → unlimited, unlike a full disk", () => {
 
 test("diskSpaceOf: ext4's reserved blocks → free for root only", () => {
   const ext4 = { type: 0xef53, bavail: 0, bfree: 5_096, blocks: 100_000, frsize: 4_096 };
-  const free = (found: typeof ext4, userId: number) => diskSpaceOf(found, userId).freeBytes;
-  assert.deepEqual([free(ext4, 0), free(ext4, 1_000)], [4_096_000, 0]);
-  assert.equal(free({ ...ext4, type: 0x9123683e }, 0), 0, "btrfs");
+  const free = (found: typeof ext4, isRoot: boolean) => diskSpaceOf(found, isRoot).freeBytes;
+  assert.deepEqual([free(ext4, true), free(ext4, false)], [4_096_000, 0]);
+  assert.equal(free({ ...ext4, type: 0x9123683e }, true), 0, "btrfs");
 });

@@ -2,6 +2,8 @@
 import { createRequire } from "node:module";
 import type Koffi from "koffi";
 
+export { isHostRoot } from "./host-root.ts";
+
 export type NativeArgument = number | bigint | string | ArrayBufferView | null;
 type NativeFunction = (...args: NativeArgument[]) => number | bigint;
 

@@ -11,6 +11,7 @@ import { promisify } from "node:util";
 import { BackgroundSync } from "#base";
 import { noteProgress } from "#thread";
 import { diskSpaceOf } from "#io";
+import { isHostRoot } from "#native";
 import { hasCommitRecord, verifyEnvironment, writeCommitRecord } from "./commit-record.ts";
 import { isCompressed, isDictionaryKey } from "./compressed-record.ts";
 import type { Compressor } from "./compressor.ts";
@@ -165,7 +166,7 @@ async function writeTable(table: Table, rows: StoredRows, copy: Copy): Promise<v
 
 /** Throws if the disk lacks space for the rows, whose overflow pages can take twice their size. */
 function requireSpace(path: string, rowBytes: number): void {
-  const { freeBytes } = diskSpaceOf(statfsSync(dirname(path)), process.geteuid?.());
+  const { freeBytes } = diskSpaceOf(statfsSync(dirname(path)), isHostRoot());
   if (freeBytes >= 2 * rowBytes + FREE_BYTES_MIN) return;
   throw new BackendFailed("the disk has no space for the copy", "ENOSPC");
 }

@@ -9,6 +9,7 @@ import { promisify } from "node:util";
 import { assert, BackgroundSync, closing, errorText } from "#base";
 import { SupervisedThread } from "#thread";
 import { diskSpaceOf, DiskTooFull } from "#io";
+import { isHostRoot } from "#native";
 import { commitRecordOperation } from "./commit-record.ts";
 import {
   backendError,
@@ -183,7 +184,7 @@ export class StoreWriter {
         const failure = await failureOf(what, error, draft);
         await rm(draft, { force: true });
         if (failure.code !== "ENOSPC") throw failure;
-        const { freeBytes } = diskSpaceOf(await statfs(dirname(draft)), process.geteuid?.());
+        const { freeBytes } = diskSpaceOf(await statfs(dirname(draft)), isHostRoot());
         const tooFull = new DiskTooFull(
           dirname(draft),
           old.size.inUse + COPY_SPARE_BYTES,

@@ -11,7 +11,7 @@ import * as fs from "node:fs";
 import { dirname } from "node:path";
 import { ignoring } from "#base";
 import { type Disk, diskSpaceOf, type OpenFile } from "#io";
-import { IS_LINUX } from "#native";
+import { IS_LINUX, isHostRoot } from "#native";
 import { listInSlices } from "./list-in-slices.ts";
 
 const DURABLE = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
@@ -269,7 +269,7 @@ export const hostDisk: Disk = {
     }
   },
   async space(path) {
-    return diskSpaceOf(await fs.promises.statfs(path), process.geteuid?.());
+    return diskSpaceOf(await fs.promises.statfs(path), isHostRoot());
   },
   async identify(path) {
     const isGone = ignoring("ENOENT", "ENOTDIR", "ESTALE");

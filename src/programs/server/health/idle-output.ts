@@ -6,6 +6,8 @@
 import { resolve } from "node:path";
 import { errorText } from "#base";
 import { FileCheck, reachFileSystem } from "#host";
+import { diskSpaceOf } from "#io";
+import { isHostRoot } from "#native";
 import { isS3Url } from "#s3/location";
 import type { ServerConfig } from "../config/config.ts";
 import { requireWritable } from "../process/writable-paths.ts";
@@ -43,9 +45,7 @@ export class IdleOutput {
 async function isFull(path: string): Promise<boolean> {
   const found = await reachFileSystem(path);
   if (found === undefined) return false;
-  const { blocks, frsize, bavail, bfree, files, ffree } = found;
-  // Count ext4's reserved blocks as free for root. Ignore totals of zero: a mounted bucket may
-  // report no size, and Btrfs reports no inodes.
-  const free = (process.getuid?.() === 0 ? bfree : bavail) * frsize;
-  return (blocks > 0 && free < FREE_BYTES_MIN) || (files > 0 && ffree === 0);
+  // Btrfs reports no inodes.
+  const lacksInodes = found.files > 0 && found.ffree === 0;
+  return diskSpaceOf(found, isHostRoot()).freeBytes < FREE_BYTES_MIN || lacksInodes;
 }
