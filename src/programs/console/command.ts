@@ -97,8 +97,9 @@ async function optionsOf(flags: Flags, io: CliIo): Promise<ConsoleOptions> {
     throw new FlagError("--listen-cert and --listen-key must be given together");
   }
   const allowedHosts = flags.list("allowed-hosts").map((one) => one.toLowerCase());
-  const auth = authOf(flags, isExposed(host, allowedHosts) || hasCredentials(flags));
-  const tls = tlsOf(flags, await endpointsOf(flags, io), auth.mode === "cluster" || undefined);
+  const endpoints = await endpointsOf(flags, io);
+  const auth = authOf(flags, isExposed(host, allowedHosts) || hasCredentials(flags, endpoints));
+  const tls = tlsOf(flags, endpoints, auth.mode === "cluster" || undefined);
   return {
     host,
     port: Number(port),
@@ -118,7 +119,9 @@ async function optionsOf(flags: Flags, io: CliIo): Promise<ConsoleOptions> {
 }
 
 /** Whether the console has rights that other users of this machine lack. */
-function hasCredentials(flags: Flags): boolean {
+function hasCredentials(flags: Flags, endpoints: readonly string[]): boolean {
+  // The permissions of a socket's file may be all that protects its member.
+  if (endpoints.some((endpoint) => /^\s*unixs?:/i.test(endpoint))) return true;
   const names = ["user", "auth-jwt-token", "cert", "cluster-secret-file"];
   return names.some((name) => flags.text(name) !== "");
 }

@@ -87,15 +87,20 @@ test("console: behind a proxy it prints an access token and requires it", async 
   assert.equal(await child.end(), 0);
 });
 
-test("console: with credentials, on loopback → other local users need the access token", async (t) => {
-  const { program, args } = holdfastCommand();
-  const flags = ["--listen=127.0.0.1:0", `--endpoints=${NOBODY[0]}`, "--user=root:secret"];
-  const child = new Background(program, [...args, "console", ...flags]);
-  t.after(() => child.end());
-  await child.until((text) => /token: \w+\n/.test(text), WAIT_MS);
-  const [url = ""] = /http\S+/.exec(child.stdout) ?? [];
-  assert.equal((await post(url, "key", { key: "k", revision: 0 })).status, 401);
-});
+for (const [credential, connection] of [
+  ["a password", [`--endpoints=${NOBODY[0]}`, "--user=root:secret"]],
+  ["a Unix socket", ["--endpoints=unix:///nonexistent/client.sock"]],
+] as const) {
+  test(`console: with ${credential}, on loopback → other local users need the access token`, async (t) => {
+    const { program, args } = holdfastCommand();
+    const flags = ["--listen=127.0.0.1:0", ...connection];
+    const child = new Background(program, [...args, "console", ...flags]);
+    t.after(() => child.end());
+    await child.until((text) => /token: \w+\n/.test(text), WAIT_MS);
+    const [url = ""] = /http\S+/.exec(child.stdout) ?? [];
+    assert.equal((await post(url, "key", { key: "k", revision: 0 })).status, 401);
+  });
+}
 
 test("console: only root sees users and roles, and a search finds only readable keys", async (t) => {
   const server = await start("holdfast", { flags: ["--bcrypt-cost", "4"] });
