@@ -25,6 +25,8 @@ export interface CliIo extends CliOutput {
   readStdin(bytesMax?: number): Promise<Buffer>;
   /** The lines of stdin, decoded by `userLines`. */
   stdinLines(): AsyncIterable<string>;
+  /** Reads one line of stdin, with its "\n", and leaves the rest unread. "" at the end of input. */
+  readLine(): string;
   /** Prompts for a password at the terminal, without echoing it. */
   readPassword(prompt: string): Promise<string>;
   /**

@@ -26,6 +26,7 @@ export function processIo(): CliIo {
     },
     readStdin,
     stdinLines: () => userLines(restOfStdin(), "stdin", LINE_BYTES_MAX),
+    readLine,
     readPassword,
     onTyped,
     onInterrupt,
@@ -75,7 +76,7 @@ function tooLarge(bytesMax: number): Error {
 
 /** Prompts for a password. If stdin is not a terminal, reads its first line instead. */
 async function readPassword(prompt: string): Promise<string> {
-  if (!process.stdin.isTTY) return firstLine();
+  if (!process.stdin.isTTY) return readLine().replace(/\n$/, "");
   write(STDERR, prompt);
   const { stdin } = process;
   stdin.setRawMode(true);
@@ -117,7 +118,7 @@ function onTyped(take: (text: string) => void): (() => void) | undefined {
   };
 }
 
-/** The byte order mark that `firstLine` has taken from stdin. */
+/** The byte order mark that `readLine` has taken from stdin. */
 let stdinMark: Buffer = Buffer.alloc(0);
 
 async function* restOfStdin(): AsyncGenerator<Buffer> {
@@ -126,7 +127,7 @@ async function* restOfStdin(): AsyncGenerator<Buffer> {
 }
 
 /** Reads one line of stdin byte by byte, so that the rest stays unread for the command. */
-function firstLine(): string {
+function readLine(): string {
   const bytes = Buffer.alloc(PASSWORD_BYTES_MAX + 1);
   let length = stdinMark.copy(bytes);
   while (!endsLine(bytes.subarray(0, length))) {
@@ -135,7 +136,7 @@ function firstLine(): string {
     length += 1;
   }
   stdinMark = markOf(bytes);
-  return userText(bytes.subarray(0, length), "the password on stdin").replace(/\n$/, "");
+  return userText(bytes.subarray(0, length), "the password on stdin");
 }
 
 function readByte(one: Buffer): number {

@@ -26,6 +26,7 @@ async function run(words: readonly string[], env: Record<string, string> = {}): 
     rows: 24,
     readStdin: () => Promise.resolve(Buffer.alloc(0)),
     stdinLines: async function* () {},
+    readLine: () => "",
     readPassword: () => Promise.resolve(""),
     onTyped: () => undefined,
     onInterrupt: () => () => undefined,

@@ -1,5 +1,5 @@
 /** Runs `holdfast ctl` in this process, which avoids the startup time, and captures its output. */
-import { userLines } from "#base/user-text";
+import { userLines, userText } from "#base/user-text";
 import { type CliIo, startChild } from "#cli";
 import { runCtl } from "#ctl";
 
@@ -66,6 +66,7 @@ export class CtlRun {
 
   #io(options: CtlOptions): CliIo {
     const input = Buffer.from(options.input ?? "");
+    let lines: string[] | undefined;
     return {
       stdout: (data) => this.#take(this.#out, data),
       stderr: (text) => this.#take(this.#err, text),
@@ -80,6 +81,7 @@ export class CtlRun {
         yield* userLines([input], "stdin");
         await options.endsAfter;
       },
+      readLine: () => (lines ??= userText(input, "stdin").split(/(?<=\n)/)).shift() ?? "",
       readPassword: () => Promise.resolve(options.password ?? ""),
       onTyped: (take) => {
         options.typed?.(take);

@@ -2,7 +2,6 @@
  * Reads the password for `user add` and `user passwd`. An empty password is rejected, and a
  * password is never silently truncated.
  */
-import { userText } from "#base/user-text";
 import { badArgs, type CliError, type CliIo } from "#cli";
 
 /**
@@ -24,18 +23,21 @@ export function emptyPassword(where: string): CliError {
 }
 
 /**
- * Reads the password from the first non-blank line of stdin. In contrast, etcdctl takes only the
- * first word of that line.
+ * Reads the password from the first non-blank line of stdin, and does not wait for more. In
+ * contrast, etcdctl takes only the first word of that line.
  */
-async function passwordFromStdin(io: CliIo): Promise<string> {
-  const text = userText(await io.readStdin(), "the password on stdin");
-  const [line, ...others] = text.split("\n").filter((one) => one.trim() !== "");
-  if (line === undefined) throw emptyPassword("on stdin");
+function passwordFromStdin(io: CliIo): string {
+  let line: string | undefined;
+  while (line === undefined) {
+    const text = io.readLine();
+    if (text === "") throw emptyPassword("on stdin");
+    // Lines that end with a lone CR arrive together.
+    line = text.split("\n").find((one) => one.trim() !== "");
+  }
   const password = line.trim();
   const warn = (what: string): void => io.stderr(`Warning: ${what}\n`);
   if (password !== line) warn("white space before or after the password was removed");
   if (/\s/.test(password))
     warn("the password is the whole line; etcdctl takes only its first word");
-  if (others.some((other) => other !== line)) warn("only the first line of stdin is the password");
   return password;
 }
