@@ -48,7 +48,7 @@ test("Txn: a response over 2 GiB fails with ResourceExhausted before it is built
   assert.equal(code, Code.RESOURCE_EXHAUSTED);
   assert.match(
     String(message),
-    /^grpc: trying to send message larger than max \(2516\d+ vs\. 2147483647\)$/,
+    /^grpc: trying to send message larger than max \(2516\d+ vs\. 2147483647\); the writes of the request were done/,
   );
 });
 

@@ -4,9 +4,15 @@
  * result. Range and RangeStream are in range.ts.
  */
 import { type EtcdError, errors } from "#errors";
-import { type ApplyResponse, isReadOnlyTxn, type ReadTxnOutcome } from "#apply";
+import {
+  type ApplyResponse,
+  isReadOnlyTxn,
+  type ReadTxnOutcome,
+  responseTooLarge,
+  tooManyBytes,
+} from "#apply";
 import { denials, keysOf } from "#audit/call-fields";
-import { SlicedTask } from "#base";
+import { RESPONSE_BYTES_MAX, SlicedTask } from "#base";
 import type { ServerStream } from "#grpc";
 import type { Waiter } from "#member";
 import {
@@ -53,6 +59,8 @@ const POLICY = {
   isRateLimited: true,
   isScheduled: true,
 } as const;
+/** The field `deleted`: a tag and a varint. */
+const COUNT_FIELD_BYTES_MAX = 11;
 const RANGE_AUDIT = denials((bytes) => keysOf({ kind: "range", range: decodeRangeRequest(bytes) }));
 
 export const KV: Service = {
@@ -151,15 +159,15 @@ class WriteCall implements Waiter<ApplyResponse> {
       case "deleteRange": {
         const { deleteRange } = response;
         const header = headerOf(member, deleteRange.revision);
-        return respondWhole(
-          this.#context,
-          call,
-          sizeFramedPairs(deleteRange.prevKvs),
-          (into, later) => encodeDeleteRangeResponse(into, header, deleteRange, later),
+        const bytes =
+          sizeHeaderField(header) + COUNT_FIELD_BYTES_MAX + sizeFramedPairs(deleteRange.prevKvs);
+        if (bytes > RESPONSE_BYTES_MAX) return failAfterWrite(call, bytes);
+        return respondWhole(this.#context, call, bytes, (into, later) =>
+          encodeDeleteRangeResponse(into, header, deleteRange, later),
         );
       }
       case "txn":
-        return respondTxn(this.#context, call, response.txn);
+        return respondTxn(this.#context, call, response.txn, true);
       case "responseTooLarge":
         return failCall(call, response.error);
       default:
@@ -170,6 +178,11 @@ class WriteCall implements Waiter<ApplyResponse> {
   refused(error: EtcdError): void {
     refuseCall(this.#context, this.#call, error);
   }
+}
+
+/** For a response whose records fit into a message, but not together with its other fields. */
+function failAfterWrite(call: ServerStream, bytes: number): void {
+  failCall(call, responseTooLarge(tooManyBytes(bytes, RESPONSE_BYTES_MAX), "done"));
 }
 
 function put(context: RpcContext, call: ServerStream, bytes: Buffer): void {
@@ -242,9 +255,15 @@ function answerTxn(context: RpcContext, call: ServerStream, outcome: ReadTxnOutc
   else respondTxn(context, call, outcome);
 }
 
-function respondTxn(context: RpcContext, call: ServerStream, response: TxnResponse): void {
+function respondTxn(
+  context: RpcContext,
+  call: ServerStream,
+  response: TxnResponse,
+  hasWritten = false,
+): void {
   const header = headerOf(context.member, response.revision);
   const bytes = sizeHeaderField(header) + sizeTxnResponseBody(response);
+  if (hasWritten && bytes > RESPONSE_BYTES_MAX) return failAfterWrite(call, bytes);
   respondWhole(context, call, bytes, (writer, later) =>
     encodeTxnResponse(writer, header, response, later),
   );

@@ -3,7 +3,7 @@
  * deletes with prev_kv, and of sorted or filtered ranges. A large one is encoded in slices, as fast
  * as the client reads.
  */
-import { type ReadTxnOutcome, TXN_SLICE_BYTES } from "#apply";
+import { TXN_SLICE_BYTES } from "#apply";
 import { type ByteWriter, SlicedTask } from "#base";
 import { Code } from "#errors";
 import type { ServerStream } from "#grpc";
@@ -18,11 +18,11 @@ const SENT = Buffer.alloc(0);
 /** Encodes a message. With `later`, it leaves out the lists of key-values and adds them there. */
 type Encode = (writer: ByteWriter, later?: PairList[]) => void;
 
-/** Runs the rest of a read-only transaction, which is refused if it grows while memory is short. */
-export function* finished(
-  started: ReadTxnOutcome | SlicedTask<ReadTxnOutcome>,
+/** Runs the rest of a read, which is refused if it grows while memory is short. */
+export function* finished<Outcome extends object>(
+  started: Outcome | SlicedTask<Outcome>,
   isGrowing = (): boolean => true,
-): Read<ReadTxnOutcome> {
+): Read<Outcome> {
   if (!(started instanceof SlicedTask)) return started;
   try {
     for (;;) {

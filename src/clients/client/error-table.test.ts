@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { responseTooLarge, tooManyBytes } from "#apply";
 import { Code, errors } from "#errors";
+import { UNREAD_DROPPED } from "#io";
 import { ClientError, shareAcrossCopies } from "./error.ts";
 import { meaningOf, receivedError } from "./error-table.ts";
 import { CompactedError } from "./watch.ts";
@@ -24,6 +26,13 @@ test("meaningOf: errors as etcd 3.4 to 3.7 and Holdfast send them → effect and
     [Code.UNKNOWN, "etcdserver: request cancelled", "14 possible failover"],
     [Code.CANCELLED, errors.Canceled.message, "14 possible failover"],
     [Code.UNAVAILABLE, errors.NoLeader.message, "14 possible failover"],
+    [Code.UNAVAILABLE, UNREAD_DROPPED, "14 possible failover"],
+    [Code.RESOURCE_EXHAUSTED, responseTooLarge("", "refused").message, "8 none stop"],
+    [
+      Code.RESOURCE_EXHAUSTED,
+      responseTooLarge(tooManyBytes(2, 1), "done").message,
+      "8 possible stop",
+    ],
     [Code.RESOURCE_EXHAUSTED, errors.NoSpace.message, "8 possible report"],
     [
       Code.RESOURCE_EXHAUSTED,

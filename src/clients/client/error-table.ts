@@ -75,6 +75,7 @@ const BY_TEXT: readonly (readonly [string, Meaning])[] = [
   ["holdfast: too many leases", refused("report")],
   ["holdfast: this client has too many open", refused("report")],
 
+  ["holdfast: nothing was written", refused("stop")],
   ["trying to send message larger than max", refused("stop")],
   // Either the request or the response was too large, and the text does not say which.
   ["grpc: received message larger than max", unknown("stop")],

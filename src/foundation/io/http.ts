@@ -63,8 +63,10 @@ export interface UnreadResponse {
   destroy(): void;
 }
 
+/** It must not begin like the refusal for lack of memory, after which clients repeat a write. */
 export const UNREAD_DROPPED =
-  "holdfast: the member is near its memory limit, and dropped this unread response";
+  "holdfast: this unread response was dropped, because the member is near its memory limit; " +
+  "any writes of the request were done";
 
 /** Handles one request. If the promise rejects, the client gets status 500. */
 export type HttpHandler = (request: HttpRequest) => Promise<HttpResponse>;

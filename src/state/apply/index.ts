@@ -15,6 +15,8 @@ export {
   startSelection,
   TXN_SLICE_BYTES,
 } from "./read-txn.ts";
+export { type ResponseCheck, startResponseCheck } from "./response-check.ts";
+export { responseTooLarge, tooManyBytes } from "./response-records.ts";
 export { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 export type { StoredFeature } from "#feature";
 export {

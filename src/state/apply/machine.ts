@@ -39,7 +39,7 @@ import { decodeConfStateRow, encodeConfStateRow, META_CONF_STATE } from "./conf-
 import { costOfTxn } from "./cost.ts";
 import { MemberTable } from "./member-table.ts";
 import { hasKnownSort } from "./range.ts";
-import { ResponseRecords } from "./response-records.ts";
+import { ResponseRecords, responseTooLarge } from "./response-records.ts";
 import { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 import {
   FEATURE_OF_KIND,
@@ -454,8 +454,9 @@ function withinLimits(
   response: ApplyResponse,
   records: ResponseRecords | undefined,
 ): ApplyResponse {
-  const error = records?.tooLarge;
-  return error === undefined ? response : { kind: "responseTooLarge", error };
+  if (records?.excess === undefined) return response;
+  const error = responseTooLarge(records.excess, response.kind === "range" ? "none" : "done");
+  return { kind: "responseTooLarge", error };
 }
 
 /** Encodes the downgrade state as the same JSON row that etcd stores. */

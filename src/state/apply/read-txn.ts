@@ -8,7 +8,7 @@ import type { Store } from "#mvcc";
 import type { RangeRequest, RequestOp, TxnRequest, TxnResponse } from "#wire";
 import { holdAll } from "./compare.ts";
 import { BYTES_PER_UNIT } from "./range-pages.ts";
-import { ResponseRecords } from "./response-records.ts";
+import { ResponseRecords, responseTooLarge } from "./response-records.ts";
 import { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 import { checkRange, viewOf } from "./txn.ts";
 
@@ -78,15 +78,11 @@ function* read(store: Store, txn: TxnRequest, settings: ApplySettings): Sliced<R
     response.responses.push({ kind: "range", range: yield* records.range(view, range) });
   }
   yield* records.read();
-  return records.tooLarge ?? response;
+  return records.excess === undefined ? response : responseTooLarge(records.excess, "none");
 }
 
 /** Keeps the revisions that `work` reads from being compacted while it yields. */
-function* pinned(
-  store: Store,
-  txn: TxnRequest,
-  work: Sliced<ReadTxnOutcome>,
-): Sliced<ReadTxnOutcome> {
+export function* pinned<T>(store: Store, txn: TxnRequest, work: Sliced<T>): Sliced<T | EtcdError> {
   let slice = work.next();
   if (slice.done === true) return slice.value;
   const pin = store.pin(oldestRevisionOf(store, txn));
@@ -105,6 +101,7 @@ function* pinned(
 function oldestRevisionOf(store: Store, txn: TxnRequest): number {
   let oldest = store.currentRevision;
   for (const operation of [...txn.success, ...txn.failure]) {
+    if (operation.kind === "txn") oldest = Math.min(oldest, oldestRevisionOf(store, operation.txn));
     const revision = operation.kind === "range" ? operation.range.revision : 0;
     if (revision > 0 && revision >= store.compactRevision) oldest = Math.min(oldest, revision);
   }

@@ -3,7 +3,8 @@
  *
  * While the operations run, records are only located. At the end they are measured, and read only
  * if the whole response is within its limits, so an oversized response is never built. Nothing
- * here changes the state: a write takes effect whether or not its response can be sent.
+ * here changes the state: a committed write takes effect whether or not its response can be sent,
+ * so response-check.ts measures the response before the write is proposed.
  */
 import { type Key, type Sliced, waitFor, type WorkBudget } from "#base";
 import { Code, EtcdError } from "#errors";
@@ -40,9 +41,30 @@ interface Unread {
   readonly take: (kv: EncodedKeyValue) => void;
 }
 
+/** The error for a response that is over a limit. `problem` says which one. */
+export function responseTooLarge(problem: string, writes: "done" | "refused" | "none"): EtcdError {
+  const text = {
+    done: `${problem}; the writes of the request were done`,
+    refused: `holdfast: nothing was written, because the response would be too large: ${problem}`,
+    none: problem,
+  }[writes];
+  // For a read, gRPC's own text stays as etcd sends it.
+  const advice =
+    writes === "none" && text.startsWith("grpc:") ? "" : "; ask for fewer keys at a time";
+  /**
+   * The response is too large to send, or to build in the member's memory. For a write, the message
+   * says whether it took effect. Ask for fewer keys at a time. See [Limits](docs/limits.md).
+   */
+  return new EtcdError("ResponseTooLarge", Code.RESOURCE_EXHAUSTED, text + advice);
+}
+
+export function tooManyBytes(bytes: number, bytesMax: number): string {
+  return `grpc: trying to send message larger than max (${bytes} vs. ${bytesMax})`;
+}
+
 export class ResponseRecords {
-  /** Set once the response exceeds a size limit; no further records are looked up then. */
-  tooLarge: EtcdError | undefined;
+  /** The size limit that the response exceeds, if any; no further records are looked up then. */
+  excess: string | undefined;
   readonly #settings: ResponseSettings;
   readonly #budget: WorkBudget;
   #unread: Unread[] = [];
@@ -59,10 +81,17 @@ export class ResponseRecords {
     this.#add({ store: view.prefetching, refs, take });
   }
 
-  /** The response to a validated request. `kvs` is filled later, by `read`. */
-  *range(view: PagedView, request: RangeRequest): Sliced<RangeResponse> {
+  /**
+   * The response to a validated request. `kvs` is filled later, by `read`, without the keys for
+   * which `omits` holds.
+   */
+  *range(
+    view: PagedView,
+    request: RangeRequest,
+    omits?: (key: Key) => boolean,
+  ): Sliced<RangeResponse> {
     const response: RangeResponse = { revision: view.revision, kvs: [], more: false, count: 0 };
-    if (this.tooLarge !== undefined) return response;
+    if (this.excess !== undefined) return response;
     const query = queryOf(request, view.revision);
     yield* waitFor(view.prefetching.prepareCount(query));
     response.count = view.count(query);
@@ -76,7 +105,7 @@ export class ResponseRecords {
     if (first !== undefined && this.#budget.spend(first.visited)) yield;
     if (first !== undefined && first.key === undefined) return response;
     const narrowed = first?.key === undefined ? query : { ...query, key: first.key, rangeEnd: "" };
-    const refs = yield* this.#select(view, narrowed, request, response);
+    const refs = yield* this.#select(view, narrowed, request, response, omits);
     response.more ||= first?.more === true;
     const take = (kv: EncodedKeyValue): void => void response.kvs.push(kv);
     this.#add({ store: view.prefetching, refs, dropsValues: dropsValues(request), take });
@@ -85,12 +114,18 @@ export class ResponseRecords {
 
   /** Reads all located records, unless the response is over a limit. */
   *read(): Sliced<void> {
-    if (this.#records > this.#settings.unmeasuredRecordsMax) yield* this.#pass(false);
+    if (this.#records > this.#settings.unmeasuredRecordsMax) yield* this.measure();
     yield* this.#pass(true);
+  }
+
+  /** Sets `excess` if the located records are too large. */
+  measure(): Sliced<void> {
+    return this.#pass(false);
   }
 
   /** Measures or reads each record, until they exceed the size of a response. */
   *#pass(isRead: boolean): Sliced<void> {
+    const { bytesMax } = this.#settings;
     let bytes = 0;
     for (const { store, refs, dropsValues: isKeyOnly, take } of this.#unread) {
       const ahead = new RecordsAhead(store, refs);
@@ -101,7 +136,7 @@ export class ResponseRecords {
         const stored = isRead || isKeyOnly === true ? ref.read() : undefined;
         const kv = stored !== undefined && isKeyOnly === true ? withoutValue(stored) : stored;
         bytes += sizeFramedPair(kv?.length ?? ref.sizeBytes());
-        if (bytes > this.#settings.bytesMax) return this.#refuseBytes(bytes);
+        if (bytes > bytesMax) return this.#refuse(tooManyBytes(bytes, bytesMax));
         if (isRead) take(kv as EncodedKeyValue);
         if (isRead) this.#settings.onHeld?.(bytes + refs.length * REF_BYTES);
         if (this.#budget.spend(stored === undefined ? 1 : unitsToRead(stored))) yield;
@@ -115,14 +150,20 @@ export class ResponseRecords {
     query: RangeQuery,
     request: RangeRequest,
     response: RangeResponse,
+    omits: ((key: Key) => boolean) | undefined,
   ): Sliced<RecordRef[]> {
     const selection = needsSelection(request) ? new Selection(request) : undefined;
     const refs: RecordRef[] = [];
     for (const pages = new RangePages(view, query); !pages.isAtEnd;) {
-      const page = pages.next();
+      const found = pages.next();
+      const page = omits === undefined ? found : found.filter(({ key }) => !omits(key));
       if (selection === undefined) refs.push(...page);
       else yield* this.#selectFrom(page, selection, view.prefetching);
-      if (this.#budget.spend(selection === undefined ? page.length : 0) || pages.isCut) yield;
+      if (
+        this.#budget.spend(selection === undefined ? found.length : found.length - page.length) ||
+        pages.isCut
+      )
+        yield;
       if (!this.#admits(selection?.size ?? refs.length)) return [];
       if (selection?.isComplete === true) break;
     }
@@ -142,7 +183,7 @@ export class ResponseRecords {
       if (heldBytes > 2 * bytesMax) {
         return this.#refuse(
           `holdfast: the values to sort take more than ${bytesMax} bytes, too much for this ` +
-            "member's memory; any writes of the request were done; set a limit, or sort fewer keys",
+            "member's memory",
         );
       }
     }
@@ -157,26 +198,17 @@ export class ResponseRecords {
   /** Whether the response stays within its limits with this many more records. */
   #admits(records: number): boolean {
     const { recordsMax } = this.#settings;
-    if (this.tooLarge === undefined && this.#records + records > recordsMax) {
+    if (this.excess === undefined && this.#records + records > recordsMax) {
       this.#refuse(
         `holdfast: the response has more than ${recordsMax} key-value pairs, too many for this ` +
-          "member's heap; any writes of the request were done; ask for fewer keys at a time",
+          "member's heap",
       );
     }
-    return this.tooLarge === undefined;
+    return this.excess === undefined;
   }
 
-  #refuseBytes(bytes: number): void {
-    const { bytesMax } = this.#settings;
-    this.#refuse(`grpc: trying to send message larger than max (${bytes} vs. ${bytesMax})`);
-  }
-
-  #refuse(text: string): void {
-    /**
-     * The response is too large to send, or to build in the member's heap. Any writes in the
-     * request took effect. Ask for fewer keys at a time. See [Limits](docs/limits.md).
-     */
-    this.tooLarge = new EtcdError("ResponseTooLarge", Code.RESOURCE_EXHAUSTED, text);
+  #refuse(excess: string): void {
+    this.excess = excess;
     this.#unread = [];
   }
 }

@@ -145,6 +145,7 @@ test("txn: a write with an oversized response is applied, and fails without read
       error.message,
       "bytesMax" in limits ? /vs\. 100000\)/ : /more than 1800 key-value/,
     );
+    assert.match(error.message, /the writes of the request were done/);
     const left = readStore(fixture.store, rangeRequest("\0", { rangeEnd: "\0" }));
     assert.deepEqual("kvs" in left && pairs(left.kvs), ["a=1"]);
   }

@@ -14,9 +14,9 @@ export const AUTH: readonly Mutant[] = [
     patches: [
       {
         file: "src/api/rpc/propose-write.ts",
-        search: "if (member.auth.authorizer.checkKeys(caller, write) === undefined) {",
+        search: "if (member.auth.authorizer.checkKeys(caller, write) !== undefined) {",
         replace:
-          'if (write.kind === "txn" || member.auth.authorizer.checkKeys(caller, write) === undefined) {',
+          'if (write.kind !== "txn" && member.auth.authorizer.checkKeys(caller, write) !== undefined) {',
       },
       {
         file: "src/state/apply/machine.ts",

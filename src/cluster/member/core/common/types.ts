@@ -1,5 +1,5 @@
 /** The interfaces and types that the member's core components implement or share. */
-import type { FeatureName, MemberRecord, ReadTxnOutcome } from "#apply";
+import type { FeatureName, MemberRecord, ReadTxnOutcome, ResponseCheck } from "#apply";
 import type { SlicedTask, Wait } from "#base";
 import type { EtcdError } from "#errors";
 import type { HashOutcome, RangeCursor, RangeQuery } from "#mvcc";
@@ -7,7 +7,7 @@ import type { PeerRelease } from "#peer-api";
 import type { Finding } from "#runbook";
 import type { Presence } from "#scheduler";
 import type { WatchSink, WatchStream } from "#watch";
-import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
+import type { RangeRequest, RangeResponse, RequestOp, TxnRequest } from "#wire";
 
 /** Receives a request's result: either `done` or `refused` is called, exactly once. */
 export interface Waiter<T> {
@@ -70,6 +70,11 @@ export interface MemberKv {
     request: RangeRequest,
     onHeld: (bytes: number) => void,
   ): ReadTxnOutcome | SlicedTask<ReadTxnOutcome>;
+  /**
+   * Measures the response that a write would get now. For a large one it returns a task, which the
+   * caller must finish or cancel.
+   */
+  checkResponse(write: RequestOp): ResponseCheck | SlicedTask<ResponseCheck>;
   openWatchStream(sink: WatchSink): WatchStream;
 }
 

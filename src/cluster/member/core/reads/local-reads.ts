@@ -1,17 +1,19 @@
 /** Clients' reads of the local state. A quarantined or corrupt store yields the CORRUPT error. */
-import type { ReadTxnOutcome } from "#apply";
+import type { ReadTxnOutcome, ResponseCheck } from "#apply";
 import type { SlicedTask, Wait } from "#base";
 import { isDamage } from "#integrity";
 import { type EtcdError, errors } from "#errors";
 import type { RangeCursor, RangeQuery } from "#mvcc";
-import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
+import type { RangeRequest, RangeResponse, RequestOp, TxnRequest } from "#wire";
 import type { WatchSink, WatchStream } from "#watch";
 import type { MemberKv } from "../common/types.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 import type { WatchPump } from "./watch-pump.ts";
 
 export interface LocalReadsOptions {
-  readonly state: CurrentState<"openRange" | "prepareRange" | "range" | "readTxn" | "select">;
+  readonly state: CurrentState<
+    "checkResponse" | "openRange" | "prepareRange" | "range" | "readTxn" | "select"
+  >;
   readonly repair: { readonly isQuarantined: boolean };
   readonly stateRepair: { report(error: Error): void };
   readonly watch: Pick<WatchPump, "openStream">;
@@ -67,6 +69,15 @@ export class LocalReads implements MemberKv {
     if (this.#options.repair.isQuarantined) return errors.Corrupt;
     try {
       return this.#options.state.current.readTxn(request);
+    } catch (error) {
+      return this.#failed(error);
+    }
+  }
+
+  checkResponse(write: RequestOp): ResponseCheck | SlicedTask<ResponseCheck> {
+    if (this.#options.repair.isQuarantined) return errors.Corrupt;
+    try {
+      return this.#options.state.current.checkResponse(write);
     } catch (error) {
       return this.#failed(error);
     }

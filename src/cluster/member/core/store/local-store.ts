@@ -11,7 +11,9 @@ import {
   type Machine,
   type ReadTxnOutcome,
   readShortRange,
+  type ResponseCheck,
   startReadTxn,
+  startResponseCheck,
   startSelection,
 } from "#apply";
 import type { AppliedPoint, Backend, CommitInterval } from "#backend";
@@ -19,6 +21,7 @@ import {
   exponentialBounds,
   Histogram,
   type Key,
+  REQUEST_BYTES_MAX,
   type Sliced,
   type SlicedTask,
   type Wait,
@@ -36,7 +39,7 @@ import {
 } from "#mvcc";
 import { type Clock, type Disk, type Logger, type Timers, yieldToLoop } from "#io";
 import type { MaintenancePacer } from "#scheduler";
-import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
+import type { RangeRequest, RangeResponse, RequestOp, TxnRequest } from "#wire";
 import { AtomicEntryBackend } from "./atomic-entry-backend.ts";
 import { CommitPacer } from "./commit-pacer.ts";
 import { IndexCheckpointer } from "./index-checkpointer.ts";
@@ -74,6 +77,7 @@ export interface LocalStoreOptions {
   readonly onRewritten?: () => Promise<void>;
   readonly settings: {
     readonly quotaBytes: number;
+    readonly requestBytesMax?: number;
     readonly commitInterval: CommitInterval;
     readonly compactStepRecords: number;
     readonly compactRestMs: number;
@@ -345,6 +349,11 @@ export class LocalStore {
 
   readTxn(request: TxnRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
     return startReadTxn(this.store, request, this.#applySettings);
+  }
+
+  checkResponse(write: RequestOp): ResponseCheck | SlicedTask<ResponseCheck> {
+    const { requestBytesMax = REQUEST_BYTES_MAX } = this.#options.settings;
+    return startResponseCheck(this.store, write, this.#applySettings, requestBytesMax);
   }
 
   /** The hash of all tables, as etcd's Hash (MA-05). */
