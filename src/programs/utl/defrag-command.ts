@@ -1,7 +1,7 @@
 /** `defrag`: rewrites the store of a stopped member without its free pages (UT-01). */
 import { isStoreDamage } from "#backend";
 import { CliError, type CliOutput, type Flags, switchFlag } from "#cli";
-import { linkStore, recordFormat } from "#datadir";
+import { keepOtherStore, linkStore, pruneOtherStores, recordFormat } from "#datadir";
 import { explainFileError, hostDisk } from "#host";
 import { lineWriter } from "./log-lines.ts";
 import { withStore } from "./offline.ts";
@@ -40,6 +40,9 @@ async function defragment(flags: Flags, io: CliOutput): Promise<void> {
     await withStore({ ...options, isReadOnly: false }, io, async (backend, paths) => {
       const before = backend.sizeBytes().total;
       log("defragmenting", { path: paths.store, "current-db-size-bytes": before });
+      await keepOtherStore(hostDisk, paths.root);
+      await linkStore(hostDisk, paths.root);
+      await pruneOtherStores(hostDisk, paths.root, backend, () => Promise.resolve());
       await backend.defragment();
       await recordFormat(hostDisk, paths, backend.compression);
       await linkStore(hostDisk, paths.root);

@@ -46,20 +46,19 @@ export async function findEtcdStore(
 }
 
 /**
- * Keeps the file at `member/snap/db` under another name, unless it is the store itself. Call it at
- * a start, before `linkStore`: the file may be a backup that was put there, or all that is left of
- * a lost store. Returns that name.
+ * Keeps the file at `member/snap/db` under another name, unless it is the store itself. Call it
+ * before the first `linkStore` of a process: the file may be a backup that was put there, or all
+ * that is left of a lost store. `pruneOtherStores` deletes it if it is neither.
  */
-export async function keepOtherStore(disk: Disk, root: string): Promise<string | undefined> {
+export async function keepOtherStore(disk: Disk, root: string): Promise<void> {
   const { store, etcdStore: path, snapshots } = pathsOf(root);
   const sequence = newestSequence(await disk.list(store));
-  if (sequence === undefined || (await findEtcdStore(disk, root)) !== "link") return undefined;
+  if (sequence === undefined || (await findEtcdStore(disk, root)) !== "link") return;
   const identity = await disk.identify?.(path);
-  if (identity === (await disk.identify?.(storeFileOf(store, sequence)))) return undefined;
+  if (identity === (await disk.identify?.(storeFileOf(store, sequence)))) return;
   const aside = await freePath(disk, `${snapshots}/${entryName("otherStore")}`);
   await beginRenames(disk, root);
   await disk.rename(path, aside);
-  return aside;
 }
 
 /**

@@ -84,6 +84,7 @@ export { encodeV2Store, membershipIn } from "./etcd/v2-store.ts";
 export { ancestorsIn, readAncestors, writeAncestors } from "./ancestry.ts";
 export { addsLongName, unappliableIn } from "./etcd/unappliable.ts";
 export { findEtcdStore, isEtcdGuard, keepOtherStore, linkStore } from "./etcd-guard.ts";
+export { pruneOtherStores } from "./other-stores.ts";
 export {
   storedWritesOf,
   inspectStoredWrites,

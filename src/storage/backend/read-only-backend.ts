@@ -68,7 +68,11 @@ export async function openStoreReadOnly(
 ): Promise<Backend> {
   const sequence = newestSequence(readdirSync(directory));
   if (sequence === undefined) throw new BackendFailed(`no store in ${directory}`, "ENOENT");
-  const path = storeFileOf(directory, sequence);
+  return await openStoreFileReadOnly(storeFileOf(directory, sequence), check);
+}
+
+/** Like `openStoreReadOnly`, for a store's file under any name. It may create `<path>-lock`. */
+export async function openStoreFileReadOnly(path: string, check: PageCheck): Promise<Backend> {
   let environment: Environment;
   try {
     checkFile(path, check);

@@ -73,15 +73,26 @@ test("member/snap/db: copied after a start, and after either kind of defragmenta
   assert.equal(statSync(join(root, "d/member/snap/db")).nlink, 2);
 });
 
-test("member/snap/db: replaced by an earlier copy of it → a start keeps that file, and links again", async (t) => {
+test("member/snap/db: a copy of the store, as after cp -r → deleted; another store → kept", async (t) => {
   const { root, serve } = hostOf(t);
   const [db, backup] = [join(root, "d/member/snap/db"), join(root, "backup")];
   const first = await serve("d");
   await put(first, "a");
   await first.stop();
   copyFileSync(db, backup);
+  renameSync(backup, db);
+  const second = await serve("d");
+  await second.stop();
+  assert.doesNotMatch(second.log, /restore it/);
+  assert.deepEqual(readdirSync(join(root, "d/member/snap")), ["db"]);
+
+  const other = await serve("other");
+  await put(other, "b");
+  await other.stop();
+  copyFileSync(join(root, "other/member/snap/db"), backup);
   const saved = readFileSync(backup);
   renameSync(backup, db);
+  assert.equal((await utl("defrag", `--data-dir=${root}/d`)).code, 0);
   await (await serve("d")).says(/moved aside.*db\.replaced/);
   assert.ok(readFileSync(`${db}.replaced`).equals(saved));
   assert.equal(statSync(db).nlink, 2);

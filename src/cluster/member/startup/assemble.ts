@@ -91,7 +91,7 @@ async function assemble(
     ? await forceNewCluster({ permit, found, local, confState, wal, logger })
     : found;
   if (recovery.forceNewCluster) await markForced(disk, paths);
-  if (local.backend.applied.index === 0) await linkStoreAtStart(recovery);
+  if (local.backend.applied.index === 0) await linkStoreAtStart(recovery, local.backend);
   const { serverVersion, clock, timers, entropy, digests, maintenancePacer } = recovery;
   const { core, start } = assembleMember(
     { id, clusterId, serverVersion, settings, disk, clock, timers, entropy, digests, logger },

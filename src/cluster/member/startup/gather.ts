@@ -162,7 +162,7 @@ async function withStore(opening: Opening): Promise<Recovery> {
   await finishInstall(opening);
   const inbox = await SnapshotInbox.open(opening, paths.snapshots);
   const maintenancePacer = new MaintenancePacer(opening.clock, opening.timers);
-  const opener = (link: typeof renewStoreLink) => (backend: Backend) =>
+  const opener = (link: typeof linkStoreAtStart) => (backend: Backend) =>
     openLocalStore(opening, maintenancePacer, backend, link);
   const parts = { ...opening, inbox, maintenancePacer };
   const opened = await openStore({ ...parts, openStore: opener(linkStoreAtStart) });
@@ -173,7 +173,7 @@ async function openLocalStore(
   options: Opening,
   maintenancePacer: MaintenancePacer,
   backend: Backend,
-  link: typeof renewStoreLink,
+  link: typeof linkStoreAtStart,
 ): Promise<LocalStore> {
   const { paths } = options;
   await compressImported(backend, options.logger);
@@ -184,7 +184,7 @@ async function openLocalStore(
   };
   await recordFormat(options.disk, paths, backend.compression);
   // If the store is lost, the link may be its last copy. Leave it until the member can start.
-  if (backend.applied.index > 0) await link(options);
+  if (backend.applied.index > 0) await link(options, backend);
   if (backend.compression === "active") options.logger.info("value compression is on");
   else if (backend.compression === "inactive") {
     options.logger.info("value compression is off; old values stay compressed until a defrag");
