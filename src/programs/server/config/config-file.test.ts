@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readConfigFile } from "./config-file.ts";
 import { ConfigError } from "./config-error.ts";
+import { NESTED, type Section, Unsupported } from "./config-keys.ts";
 import { applyFileRules } from "./file-rules.ts";
+import { FLAG_BY_NAME } from "./flag-table.ts";
 import { resolveConfig } from "./server-config.ts";
 
 function read(text: string): { settings: Record<string, string>; warned: string[] } {
@@ -258,4 +260,56 @@ test("readConfigFile: etcd's discovery-config → the discovery flags", () => {
   const flat = "discovery-token: t\ndiscovery-endpoints: a,b\ndiscovery-user: u";
   const read = (yaml: string) => readConfigFile("x.yml", yaml, (warning) => assert.fail(warning));
   assert.deepEqual(read(text), read(flat));
+});
+
+test("config file: aliases, merges, tags, any case and Go's field names take effect, as in etcd", () => {
+  const section = "client-transport-security";
+  const peers = "peer-transport-security: &tls {client-cert-auth: &on true}\n";
+  for (const text of [
+    `${peers}${section}: *tls`,
+    `${peers}${section}: {<<: *tls}`,
+    `%YAML 1.2\n---\n${peers}${section}: {<<: *tls}`,
+    `${peers}${section}: {<<: [*tls, {client-cert-auth: false}]}`,
+    `${section}: {<<: {client-cert-auth: false}, client-cert-auth: true}`,
+    `${section}: {<<: {client-cert-auth: false}, <<: {client-cert-auth: true}}`,
+    `${peers}${section}: {client-cert-auth: *on}`,
+    `name: &key client-cert-auth\n${section}: {*key : true}`,
+    `<<: {${section}: {client-cert-auth: true}}`,
+    `Client-Transport-Security: {CLIENT-CERT-AUTH: true}\n${section}: {cert-file: c}`,
+    `${section}: {!!binary ${btoa("client-cert-auth")}: !!bool "true"}`,
+    `# a comment\u2028${section}: {client-cert-auth: true}`,
+    `${section}: {client-cert-auth: false}\nclient-cert-auth: true`,
+  ]) {
+    const { settings, warned } = read(text);
+    assert.deepEqual([settings["client-cert-auth"], warned], ["true", []], text);
+  }
+  assert.deepEqual(read("name: b\nName: a").settings, { name: "b" });
+  assert.deepEqual(read("ClientTLSInfo: {CRLFile: c}").settings, { "client-crl-file": "c" });
+  assert.deepEqual(read("<<: {tls-san: a}\ntls-san: b").settings, { "tls-san": "b" });
+});
+
+test("config file: a key that would not take effect → refused", () => {
+  for (const [text, message] of [
+    ["name: a\n<<: {name: b}", /x\.yml:1:1: a later "<<" also sets "name"/],
+    ["client-transport-security: {auto-tls: true}\nauto-tls: false", /:2:1: .*different values/],
+    ["client-transport-security: {allowed-cn: [a]}", /allowed-cn" is not supported/],
+    ["peer-transport-security: {allowed-cn: ['a, b']}", /has a comma/],
+    ["HostWhitelist: {a: {}}", /use "host-whitelist"/],
+    ["<<: a", /"<<" takes another mapping/],
+    ["&a {<<: *a}", /"<<" takes another mapping/],
+    ["name: *a", /^ConfigError: x\.yml: Unresolved alias/],
+  ] as const)
+    assert.throws(() => read(text), message, text);
+  assert.deepEqual(read("client-transport-security: {allowed-cn: []}").settings, {});
+});
+
+test("config file: every key of a section names a flag", () => {
+  const check = (section: Section): void => {
+    for (const [key, meaning] of Object.entries(section)) {
+      assert.equal(key, key.toLowerCase());
+      if (typeof meaning === "string") assert.ok(FLAG_BY_NAME.has(meaning), meaning);
+      else if (!(meaning instanceof Unsupported)) check(meaning);
+    }
+  };
+  check({ ...NESTED, ...Object.fromEntries(FLAG_BY_NAME.keys().map((name) => [name, name])) });
 });

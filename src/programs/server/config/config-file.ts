@@ -1,22 +1,22 @@
 /**
- * The configuration file: YAML or JSON (which is YAML), with etcd's keys. Top-level keys are names
- * of flags; the security and socket keys are nested. Durations are whole nanoseconds, or text as
- * for a flag. Unlike etcd, it reports unknown keys by name, and errors with line and
- * column.
+ * The configuration file: YAML or JSON (which is YAML), with etcd's keys in any case. Top-level
+ * keys are names of flags; the security and socket keys are nested. Durations are whole
+ * nanoseconds, or text as for a flag. Unlike etcd, it reports unknown keys by name, and errors with
+ * line and column.
  */
-import {
-  isMap,
-  isScalar,
-  isSeq,
-  LineCounter,
-  type Node,
-  type Pair,
-  parseDocument,
-  type YAMLMap,
-} from "yaml";
 import { addSetting, isValue, type Settings } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
+import { NESTED, NOT_IN_FILES, type Section, Unsupported } from "./config-keys.ts";
 import { FLAG_BY_NAME, type Flag, isOwn } from "./flag-table.ts";
+import {
+  entriesOf,
+  type Entry,
+  isNull,
+  isScalar,
+  type Mapping,
+  parseMapping,
+  type Value,
+} from "./yaml-values.ts";
 
 /** A larger configuration file is rejected. */
 const FILE_BYTES_MAX = 1024 * 1024;
@@ -31,202 +31,128 @@ const OWN_BARE_NANOSECONDS_MIN = 100_000_000;
  */
 const ETCD_BARE_NANOSECONDS_MIN = 1_000_000;
 
-/** A section of the file. Maps each key to the name of its flag, or to a nested section. */
-interface Section {
-  readonly [key: string]: string | Section;
-}
-
-const NESTED: Readonly<Record<string, Section>> = {
-  "client-transport-security": {
-    "cert-file": "cert-file",
-    "key-file": "key-file",
-    "client-cert-file": "client-cert-file",
-    "client-key-file": "client-key-file",
-    "client-cert-auth": "client-cert-auth",
-    "trusted-ca-file": "trusted-ca-file",
-    "auto-tls": "auto-tls",
-    "allowed-hostname": "client-cert-allowed-hostname",
-    "allowed-hostnames": "client-cert-allowed-hostname",
-    "crl-file": "client-crl-file",
-  },
-  "peer-transport-security": {
-    "cert-file": "peer-cert-file",
-    "key-file": "peer-key-file",
-    "client-cert-file": "peer-client-cert-file",
-    "client-key-file": "peer-client-key-file",
-    "client-cert-auth": "peer-client-cert-auth",
-    "trusted-ca-file": "peer-trusted-ca-file",
-    "auto-tls": "peer-auto-tls",
-    "allowed-cn": "peer-cert-allowed-cn",
-    "allowed-cns": "peer-cert-allowed-cn",
-    "allowed-hostname": "peer-cert-allowed-hostname",
-    "allowed-hostnames": "peer-cert-allowed-hostname",
-    "crl-file": "peer-crl-file",
-    "skip-client-san-verification": "peer-skip-client-san-verification",
-  },
-  "socket-options": {
-    "reuse-port": "socket-reuse-port",
-    "reuse-address": "socket-reuse-address",
-  },
-  "discovery-config": {
-    token: "discovery-token",
-    client: {
-      endpoints: "discovery-endpoints",
-      "dial-timeout": "discovery-dial-timeout",
-      "request-timeout": "discovery-request-timeout",
-      "keepalive-time": "discovery-keepalive-time",
-      "keepalive-timeout": "discovery-keepalive-timeout",
-      secure: {
-        cert: "discovery-cert",
-        key: "discovery-key",
-        cacert: "discovery-cacert",
-        "insecure-transport": "discovery-insecure-transport",
-        "insecure-skip-tls-verify": "discovery-insecure-skip-tls-verify",
-      },
-      auth: { username: "discovery-user", password: "discovery-password" },
-    },
-    // Holdfast also accepts the flag names as keys in this section. etcd does not.
-    "discovery-token": "discovery-token",
-    "discovery-endpoints": "discovery-endpoints",
-    "discovery-dial-timeout": "discovery-dial-timeout",
-    "discovery-request-timeout": "discovery-request-timeout",
-    "discovery-keepalive-time": "discovery-keepalive-time",
-    "discovery-keepalive-timeout": "discovery-keepalive-timeout",
-    "discovery-insecure-transport": "discovery-insecure-transport",
-    "discovery-insecure-skip-tls-verify": "discovery-insecure-skip-tls-verify",
-    "discovery-cert": "discovery-cert",
-    "discovery-key": "discovery-key",
-    "discovery-cacert": "discovery-cacert",
-    "discovery-user": "discovery-user",
-    "discovery-password": "discovery-password",
-  },
+const TOP: Section = {
+  ...Object.fromEntries(FLAG_BY_NAME.keys().map((name) => [name, name])),
+  ...NESTED,
 };
 
-/** Flags that etcd does not read from a file, though its sample file has discovery-fallback. */
-const NOT_IN_FILES = new Set(["config-file", "version", "discovery-fallback"]);
+type Warn = (message: string, key: string) => void;
 
 /** Reads the settings of `text`. Throws ConfigError with path, line and column. */
-export function readConfigFile(
-  path: string,
-  text: string,
-  warn: (message: string, key: string) => void,
-): Settings {
+export function readConfigFile(path: string, text: string, warn: Warn): Settings {
   if (text.length > FILE_BYTES_MAX) {
     throw new ConfigError(`${path} is larger than ${FILE_BYTES_MAX} bytes`);
   }
-  const lineCounter = new LineCounter();
-  // Normalize line endings. YAML allows a lone CR, but the parser does not treat it as a line end,
-  // and could read the whole file as one comment.
-  const document = parseDocument(text.replaceAll(/\r\n?/g, "\n"), {
-    lineCounter,
-    // With "silent", a second document would be dropped without an error.
-    logLevel: "error",
-    // As in etcd: yes, no, on and off are booleans, and duplicate keys are allowed.
-    version: "1.1",
-    uniqueKeys: false,
-  });
-  const at = (offset: number): string => {
-    const { line, col } = lineCounter.linePos(offset);
-    return `${path}:${line}:${col}`;
-  };
-  const second = document.errors.find(({ code }) => code === "MULTIPLE_DOCS");
-  if (second !== undefined) {
-    warn(`${at(second.pos[0])}: as in etcd, the file is ignored from this separator on`, "---");
-  }
-  const mistake = document.errors.find((error) => error !== second);
-  if (mistake !== undefined) {
-    const isTooDeep = document.errors.some(({ code }) => code === "RESOURCE_EXHAUSTION");
-    const reason = isTooDeep
-      ? "the configuration is nested too deeply"
-      : (mistake.message.split(/ at line \d+|\n/)[0] as string);
-    const line = text.split(/\r\n?|\n/)[lineCounter.linePos(mistake.pos[0]).line - 1];
-    const hint = line?.includes("\u00a0") ? "; replace the line's no-break space with a space" : "";
-    throw new ConfigError(`${at(mistake.pos[0])}: ${reason}${hint}`);
-  }
-  const settings: Settings = new Map();
-  const { contents } = document;
-  if (contents === null || (isScalar(contents) && contents.value === null)) return settings;
-  if (!isMap(contents)) {
-    throw new ConfigError(`${at(contents.range?.[0] ?? 0)}: expected a mapping of keys to values`);
-  }
-  new Reader(settings, at, warn).top(contents as Keys);
-  return settings;
+  const reader = new Reader(warn);
+  reader.read("", TOP, parseMapping(path, text, warn));
+  return reader.settings;
 }
 
-type KeyAndValue = Pair<Node, Node | null>;
-type Keys = YAMLMap<Node, Node | null>;
-
 class Reader {
-  readonly #settings: Settings;
-  readonly #at: (offset: number) => string;
-  readonly #warn: (message: string, key: string) => void;
+  readonly settings: Settings = new Map();
+  /** The key that has set each flag. */
+  readonly #keys = new Map<Flag, string>();
+  readonly #warn: Warn;
 
-  constructor(
-    settings: Settings,
-    at: (offset: number) => string,
-    warn: (message: string, key: string) => void,
-  ) {
-    this.#settings = settings;
-    this.#at = at;
+  constructor(warn: Warn) {
     this.#warn = warn;
   }
 
-  top(keys: Keys): void {
-    for (const [key, pair] of this.#effective(keys)) {
-      const nested = Object.hasOwn(NESTED, key) ? NESTED[key] : undefined;
-      const flag = FLAG_BY_NAME.get(key);
-      if (nested !== undefined) this.#inside(key, nested, pair);
-      else if (NOT_IN_FILES.has(key)) {
-        this.#warn(`${this.#place(pair)}: as in etcd, this flag has no effect in a file`, key);
-      } else if (flag === undefined) this.#unknown(key, pair);
-      else this.#set(flag, key, pair);
-    }
-  }
-
-  #inside(key: string, names: Section, outer: KeyAndValue): void {
-    const value = outer.value;
-    if (value === null || (isScalar(value) && value.value === null)) return;
-    if (!isMap(value)) throw new ConfigError(`${this.#place(outer)}: "${key}" must be a mapping`);
-    for (const [inner, pair] of this.#effective(value as Keys)) {
-      const name = Object.hasOwn(names, inner) ? names[inner] : undefined;
-      if (name === undefined) this.#unknown(`${key}.${inner}`, pair);
-      else if (typeof name !== "string") this.#inside(`${key}.${inner}`, name, pair);
-      else this.#set(FLAG_BY_NAME.get(name) as Flag, `${key}.${inner}`, pair);
+  read(prefix: string, section: Section, mapping: Mapping): void {
+    for (const [name, entries] of Map.groupBy(entriesOf(mapping), ({ key }) => folded(key.text))) {
+      const meaning = Object.hasOwn(section, name) ? section[name] : undefined;
+      if (meaning === undefined || NOT_IN_FILES.has(name)) {
+        const problem =
+          meaning === undefined
+            ? "unknown key in the configuration file, ignored"
+            : "as in etcd, this flag has no effect in a file";
+        for (const { key } of entries) this.#warn(`${key.place}: ${problem}`, prefix + key.text);
+        continue;
+      }
+      const accumulates = FLAG_BY_NAME.get(name)?.accumulates === true;
+      for (const entry of this.#effective(entries, accumulates))
+        this.#take(prefix + entry.key.text, meaning, entry);
     }
   }
 
   /**
-   * The entries that take effect. If a key is repeated, the last wins, as in etcd, unless its flag
-   * is declared with `accumulates`.
+   * Of the entries of one key, those that take effect, in order. As in etcd, the last of each
+   * spelling wins, and the spellings are applied in sorted order, so lower case comes last.
    */
-  #effective({ items }: Keys): (readonly [key: string, pair: KeyAndValue])[] {
-    const last = new Map(items.map((pair) => [keyOf(pair), pair]));
-    return items.flatMap((pair) => {
-      const key = keyOf(pair);
-      if (last.get(key) === pair || FLAG_BY_NAME.get(key)?.accumulates) return [[key, pair]];
-      this.#warn(`${this.#place(pair)}: duplicate key; the later value is used`, key);
-      return [];
-    });
+  #effective(entries: readonly Entry[], accumulates: boolean): Entry[] {
+    const lastOf = new Map(entries.map((entry) => [entry.key.text, entry]));
+    return entries
+      .filter((entry) => {
+        const { text, place } = entry.key;
+        const last = lastOf.get(text) as Entry;
+        if (last === entry) return true;
+        if (entry.isMerged) return false;
+        if (last.isMerged && !isSame(entry.value, last.value)) {
+          throw new ConfigError(
+            `${place}: a later "<<" also sets "${text}", which etcd would use and other YAML ` +
+              'tools would not; put "<<" before this key, or remove the key',
+          );
+        }
+        if (accumulates) return !last.isMerged;
+        this.#warn(`${place}: duplicate key; the later value is used`, text);
+        return false;
+      })
+      .sort((a, b) => Buffer.compare(Buffer.from(a.key.text), Buffer.from(b.key.text)));
   }
 
-  #unknown(key: string, pair: KeyAndValue): void {
-    this.#warn(`${this.#place(pair)}: unknown key in the configuration file, ignored`, key);
-  }
-
-  #set(flag: Flag, key: string, pair: KeyAndValue): void {
+  #take(key: string, meaning: Section[string], entry: Entry): void {
+    const { value } = entry;
+    const { place } = entry.key;
     // A key without a value leaves the default.
-    if (pair.value === null || (isScalar(pair.value) && pair.value.value === null)) return;
-    const text = textOf(pair.value, flag);
+    if (isNull(value)) return;
+    if (typeof meaning === "string")
+      return this.#set(FLAG_BY_NAME.get(meaning) as Flag, key, entry);
+    if (meaning instanceof Unsupported) {
+      if (isEmpty(value)) return;
+      throw new ConfigError(`${place}: "${key}" is not supported; ${meaning.advice}`);
+    }
+    if (!(value instanceof Map)) throw new ConfigError(`${place}: "${key}" must be a mapping`);
+    this.read(`${key}.`, meaning, value);
+  }
+
+  #set(flag: Flag, key: string, entry: Entry): void {
+    const { place } = entry.key;
+    const text = textOf(entry.value, flag);
     if (text === "" && flag.kind !== "string") return;
     if (text === undefined || !isValue(flag, text)) {
-      throw new ConfigError(`${this.#place(pair)}: "${key}" must be ${WANTED[flag.kind]}`);
+      throw new ConfigError(`${place}: "${key}" must be ${WANTED[flag.kind]}`);
     }
     if (text.includes("\ufffd")) {
       const problem = "is not valid UTF-8; save the file as UTF-8";
-      throw new ConfigError(`${this.#place(pair)}: the value of "${key}" ${problem}`);
+      throw new ConfigError(`${place}: the value of "${key}" ${problem}`);
     }
-    if (flag.kind === "duration" || flag.takesNanoseconds) this.#checkUnit(flag, key, pair);
-    addSetting(this.#settings, flag, text);
+    // The flag's value would be split there, and so allow other names than the file does.
+    if (
+      flag.name === "peer-cert-allowed-cn" &&
+      Array.isArray(entry.value) &&
+      text.split(",").length > entry.value.length
+    ) {
+      throw new ConfigError(
+        `${place}: a name in "${key}" has a comma, which is not supported; use "allowed-hostname"`,
+      );
+    }
+    if (flag.kind === "duration" || flag.takesNanoseconds) this.#checkUnit(flag, key, entry);
+    this.#checkConflict(flag, key, text, place);
+    this.#keys.set(flag, key);
+    addSetting(this.settings, flag, text);
+  }
+
+  /** Some flags have several keys. One may replace another's default, as a sample file has it. */
+  #checkConflict(flag: Flag, key: string, text: string, place: string): void {
+    const [earlier, value] = [this.#keys.get(flag), this.settings.get(flag.name)];
+    if (earlier === undefined || flag.accumulates || value === text) return;
+    if (folded(earlier) === folded(key)) {
+      return this.#warn(`${place}: duplicate key; this value replaces that of "${earlier}"`, key);
+    }
+    if (value === flag.default) return;
+    throw new ConfigError(
+      `${place}: "${key}" and "${earlier}" give --${flag.name} different values; remove one`,
+    );
   }
 
   /**
@@ -235,19 +161,15 @@ class Reader {
    * Holdfast's own keys, but only a warning for etcd's keys, since a file that etcd accepts must
    * still work.
    */
-  #checkUnit(flag: Flag, key: string, pair: KeyAndValue): void {
-    const value = isScalar(pair.value) ? pair.value.value : undefined;
+  #checkUnit(flag: Flag, key: string, { key: { place }, value: given }: Entry): void {
+    const value = isScalar(given) ? given.value : undefined;
     if (typeof value !== "number" || value <= 0) return;
     const problem = `a duration without a unit counts nanoseconds; write one, as in "${value}s"`;
     if (isOwn(flag)) {
       if (value >= OWN_BARE_NANOSECONDS_MIN) return;
-      throw new ConfigError(`${this.#place(pair)}: "${key}" is too short: ${problem}`);
+      throw new ConfigError(`${place}: "${key}" is too short: ${problem}`);
     }
-    if (value < ETCD_BARE_NANOSECONDS_MIN) this.#warn(`${this.#place(pair)}: ${problem}`, key);
-  }
-
-  #place(pair: KeyAndValue): string {
-    return this.#at(pair.key.range?.[0] ?? 0);
+    if (value < ETCD_BARE_NANOSECONDS_MIN) this.#warn(`${place}: ${problem}`, key);
   }
 }
 
@@ -261,26 +183,33 @@ const WANTED: Readonly<Record<Flag["kind"], string>> = {
   urls: "a list or a comma-separated string of URLs",
 };
 
-function keyOf(pair: KeyAndValue): string {
-  return isScalar(pair.key) ? (pair.key.source ?? "") : "";
+/** Through upper case, because Go also takes a long s for an s. */
+function folded(key: string): string {
+  return key.toUpperCase().toLowerCase();
 }
 
-/** The node's value as flag text, or undefined if it does not fit the flag's kind. */
-function textOf(node: Node, flag: Flag): string | undefined {
-  if (isSeq(node)) {
+function isEmpty(value: Value): boolean {
+  return isScalar(value) ? value.text === "" : [...(value ?? [])].length === 0;
+}
+
+function isSame(a: Value, b: Value): boolean {
+  return a === b || (isScalar(a) && isScalar(b) && a.value === b.value);
+}
+
+/** The value as flag text, or undefined if it does not fit the flag's kind. */
+function textOf(given: Value, flag: Flag): string | undefined {
+  if (Array.isArray(given)) {
     if (flag.kind !== "list" && flag.kind !== "urls") return undefined;
-    const parts = node.items.map((item) => (isScalar(item) ? item.source : undefined));
-    return parts.includes(undefined) ? undefined : parts.join(",");
+    return given.every(isScalar) ? given.map(({ text }) => text).join(",") : undefined;
   }
-  if (!isScalar(node)) return undefined;
-  const { value } = node;
-  if (typeof value === "string") return value;
+  if (!isScalar(given)) return undefined;
+  const { value, text } = given;
   if (flag.takesNanoseconds && Number.isInteger(value)) return `${Number(value)}ns`;
-  // Use the text as written, as etcd does. YAML would turn a retention of 08 or 1e3 into a number,
-  // and the name "no" into a boolean.
-  if (flag.kind === "string" || flag.kind === "list") return node.source;
-  if (typeof value === "boolean") return flag.kind === "bool" ? String(value) : node.source;
-  if (typeof value !== "number") return undefined;
+  // Use the text as written. YAML would turn a retention of 08 or 1e3 into a number, and the name
+  // "no" into a boolean.
+  if (flag.kind === "string" || flag.kind === "list") return text;
+  if (typeof value === "boolean") return flag.kind === "bool" ? String(value) : text;
+  if (typeof value !== "number") return text;
   if (flag.kind === "duration") return Number.isInteger(value) ? `${value}ns` : undefined;
   return String(value);
 }
