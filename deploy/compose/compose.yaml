@@ -18,7 +18,6 @@ x-host: &host
     - --bootstrap-expect=3
     - --join=h1,h2,h3,h4
     - --dead-after=10s
-    - --auto-compaction-mode=space
     - --cluster-secret-file=/secret/cluster.secret
     - --listen-metrics-urls=http://127.0.0.1:2381
   depends_on:

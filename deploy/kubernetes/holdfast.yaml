@@ -166,7 +166,6 @@ spec:
             - --data-dir=/var/lib/holdfast/data
             - --listen-metrics-urls=http://0.0.0.0:2381
             - --quota-backend-bytes=8589934592
-            - --auto-compaction-mode=space
           ports:
             - name: client
               containerPort: 2379

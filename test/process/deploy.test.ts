@@ -116,6 +116,18 @@ test("deploy: the systemd unit's environment is a valid configuration without wa
   });
 });
 
+test("deploy: no file sets automatic compaction, since none can know how a cluster ran before", () => {
+  const sets = /^[^#\n]*(- --auto-compaction-|ETCD_AUTO_COMPACTION_)/m;
+  const files = readdirSync(join(ROOT, "deploy"), { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => join(parentPath, name));
+  assert.ok(files.includes(join(ROOT, MANIFEST)));
+  assert.deepEqual(
+    files.filter((path) => sets.test(readFileSync(path, "utf8"))),
+    [],
+  );
+});
+
 test("deploy: systemd accepts the unit file", async (t) => {
   const directory = temporaryDirectory("unit");
   const path = join(directory, "holdfast.service");

@@ -116,7 +116,6 @@ alerts:
   disabled: []
 
 # More server flags, as --name=value (docs/reference/flags.md). Those that the chart sets are refused.
-# A new cluster gets --auto-compaction-mode=space, unless a compaction flag is given here.
 extraArgs: []
 
 resources:

@@ -176,6 +176,7 @@ export class Agent {
     return {
       ...{ id, name, zone, version, peerUrls, bootstrapExpect },
       voterZones: [...this.#options.settings.voterZones],
+      compactionRequest: this.#options.settings.compactionRequest,
       secretUse: this.#options.settings.secretUse,
       formerUrls: this.#memory.state.ownUrls?.filter((url) => !peerUrls.includes(url)) ?? [],
       unconfirmed: this.#memory.state.unconfirmed,
@@ -520,6 +521,10 @@ export class Agent {
     } finally {
       this.#isOpening = false;
     }
+    // A new cluster compacts for space, unless this host's flags choose one of etcd's modes.
+    const isNew = start.kind === "bootstrap" && !hosted.member.fleet.beganWithRestore();
+    if (isNew && (settings.compactionRequest?.retention.mode ?? "space") === "space")
+      hosted.member.compaction.inheritSpace();
     const local = new LocalMember(hosted.member);
     const view = () => {
       const { input } = this.overview();

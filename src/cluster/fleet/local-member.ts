@@ -111,6 +111,7 @@ export class LocalMember {
       clusterVersion,
       keptMinorVersion: fleet.keptMinorVersion,
       ...fleet.fitness(),
+      compaction: this.#member.compaction.mode,
       record,
     };
   }

@@ -5,6 +5,7 @@ import type { Clock, Logger } from "#io";
 import type { Choice } from "#recovery";
 import type { LocalMember } from "./local-member.ts";
 import { type FleetCommand, planCommand } from "./plan/commands.ts";
+import { recordCompaction } from "./plan/compaction.ts";
 import { assertSafe, assertSafeRestart } from "./plan/invariants.ts";
 import { plan } from "./plan/plan.ts";
 import { recordStandbys } from "./plan/standbys.ts";
@@ -97,7 +98,10 @@ export class Manager {
       const view = this.#viewIn(term);
       if (view === undefined) return;
       const planned = plan(view, initialSize);
-      const next = planned.state === "acting" ? planned : recordStandbys(view, planned);
+      const next =
+        planned.state === "acting"
+          ? planned
+          : (recordStandbys(view, planned) ?? recordCompaction(view));
       if (next === undefined) return;
       assertSafeRestart(next, view);
       if (next.action !== undefined) assertSafe(next.action, view);

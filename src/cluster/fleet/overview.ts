@@ -6,6 +6,7 @@ import type { Finding } from "#runbook";
 import { fleetFindings } from "./findings.ts";
 import { agentStateOf, knownStandbys } from "./health-state.ts";
 import type { Observer, ObserverInput } from "./observer.ts";
+import { compactionFindings } from "./plan/compaction.ts";
 import { plan } from "./plan/plan.ts";
 import type { HostReport } from "./report.ts";
 import { type FleetStatus, NO_LEADER, statusOf, statusWithoutMembers } from "./status.ts";
@@ -41,7 +42,12 @@ export class Overview {
     const { hosts } = this;
     if (this.input.local?.leaderTerm === undefined) return [];
     const status = this.status();
-    return [...fleetFindings(status, hosts, conflicts), ...zoneFindings(status, hosts)];
+    const view = this.#observer.view(this.input);
+    return [
+      ...fleetFindings(status, hosts, conflicts),
+      ...zoneFindings(status, hosts),
+      ...(view === undefined ? [] : compactionFindings(view)),
+    ];
   }
 
   standbys(): KnownStandby[] {

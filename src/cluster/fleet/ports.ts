@@ -4,7 +4,7 @@
  */
 import type { Clock, Disk, Entropy, Logger, Timers } from "#io";
 import type { StoredWrites } from "#lineage";
-import type { RaftMember } from "#member";
+import type { CompactionRequest, RaftMember } from "#member";
 import type { Choice, StartMode } from "#recovery";
 import type { FactsTransport } from "#supervisor";
 import type { FleetCommand } from "./plan/commands.ts";
@@ -19,6 +19,7 @@ export interface AgentSettings {
   readonly zone: string;
   /** The zones of --voter-zones; none if it was not given. */
   readonly voterZones: readonly string[];
+  readonly compactionRequest?: CompactionRequest | undefined;
   readonly version: string;
   readonly peerUrls: readonly string[];
   /** How the peer port uses the cluster secret. Undefined if it does not. */
@@ -75,6 +76,7 @@ export type ManagedMember = Pick<
   | "replica"
   | "readIndex"
   | "onLeaderChange"
+  | "compaction"
   | "fleet"
   | "core"
 >;

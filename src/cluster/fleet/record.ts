@@ -2,8 +2,9 @@
  * The fleet record: what the operator asked for and what the leader has decided. It is replicated
  * through the Raft log as a whole, so the next leader continues where the last one stopped.
  */
+import { recordedMode } from "#member";
 import { type ClusterRef, isSameCluster, SUCCESSION_FIELDS } from "#recovery";
-import { array, count, hexId, type Infer, object, oneOf, parseAs, string } from "#schema";
+import { array, count, hexId, type Infer, object, oneOf, parseAs, string, unknown } from "#schema";
 
 const EVENTS_MAX = 20;
 const PREDECESSORS_MAX = 16;
@@ -81,6 +82,8 @@ export const FLEET_RECORD = object({
    * The last log index at the time the voter zones were cleared. Read by voter-zones.ts in #apply.
    */
   voterZonesUntil: count.optional(),
+  /** A `CompactionMode`. It is checked where it is read, since a later release may add modes. */
+  compaction: unknown.optional(),
   placements: array(PLACEMENT),
   /** The known hosts without a member. */
   standbys: array(RECORDED_STANDBY).optional(),
@@ -147,13 +150,15 @@ export function mayGetLeadership(record: FleetRecord, id: string): boolean {
 
 /**
  * Parses the stored fleet record. If the record belongs to another incarnation, as after a snapshot
- * restore, only its size and revision are kept.
+ * restore, only its size, revision and compaction mode are kept.
  */
 export function readRecord(row: string | undefined, incarnation: string): FleetRecord {
   const stored = row === undefined ? undefined : parseAs(FLEET_RECORD, row);
   if (stored?.incarnation === incarnation) return stored;
   const { revision = 0, size = 0 } = stored ?? {};
-  return { revision, incarnation, size, placements: [], drained: [], predecessors: [], events: [] };
+  const compaction = recordedMode(row);
+  const kept = { revision, incarnation, size, ...(compaction && { compaction }) };
+  return { ...kept, placements: [], drained: [], predecessors: [], events: [] };
 }
 
 /**

@@ -1,5 +1,6 @@
 /** What an agent tells other agents about its host. All decisions are made from these reports. */
 import { LINEAGE } from "#lineage";
+import { COMPACTION_MODE, COMPACTION_REQUEST } from "#member";
 import { HOST_FIELDS, MEMBER_FIELDS, type MemberRow, preferredHost } from "#recovery";
 import { array, boolean, count, type Infer, object, oneOf, string } from "#schema";
 import { FLEET_RECORD } from "./record.ts";
@@ -17,6 +18,8 @@ const MEMBER_REPORT = object({
   isStalled: boolean.optional(),
   /** For how long the disk has been continuously "unwritable" or "slow". */
   diskFault: object({ kind: string, forMs: count }).optional(),
+  /** The mode of automatic compaction that is in effect. */
+  compaction: COMPACTION_MODE.optional(),
   /** The member's copy of the fleet record. Undefined until the cluster has an incarnation ID. */
   record: FLEET_RECORD.optional(),
 });
@@ -55,6 +58,8 @@ export const HOST_REPORT = object({
   zone: string,
   /** The host's --voter-zones. */
   voterZones: array(string).optional(),
+  /** What the host's flags of automatic compaction ask for, if it has any. */
+  compactionRequest: COMPACTION_REQUEST.optional(),
   version: string,
   /** Peer URLs of earlier runs on this data directory, to tell a moved host from a clone. */
   formerUrls: array(string).optional(),

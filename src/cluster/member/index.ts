@@ -17,6 +17,7 @@ export { isReady, type MemberServing, type ServingState } from "./core/replicati
 export type { RaftMember } from "./raft-member.ts";
 export {
   type AuthSettings,
+  type CompactionRequest,
   type MemberSettings,
   type Retention,
   requestTimeoutMsOf,
@@ -24,6 +25,15 @@ export {
 export type * from "./core/common/types.ts";
 export type * from "./member.ts";
 export type { MemberAuth } from "./features/auth/auth-service.ts";
+export {
+  COMPACTION_MODE,
+  COMPACTION_REQUEST,
+  type CompactionMode,
+  modeText,
+  recordedMode,
+  requestedMode,
+  retentionIn,
+} from "./features/compaction/mode.ts";
 export { systemCaller } from "./features/leases/leader-leases.ts";
 export type { MemberMemory } from "./features/memory/memory-guard.ts";
 export type { MemberPriority } from "./features/priority/priorities.ts";

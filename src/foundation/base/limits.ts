@@ -18,6 +18,8 @@ export const RESPONSE_BYTES_MAX = 0x7fff_ffff;
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
 /** Default quota for the store's size in bytes (QU-01). If exceeded: the NOSPACE alarm. */
 export const QUOTA_BYTES_DEFAULT = 2 * 1024 * 1024 * 1024;
+/** The least history that `space` mode keeps by default. kube-apiserver keeps as much. */
+export const SPACE_RETENTION_MS = 5 * 60_000;
 /** Longest --election-timeout. If exceeded: the server refuses to start. */
 export const ELECTION_MS_MAX = 50_000;
 /** The leader priority of a member that has none set. */

@@ -46,3 +46,17 @@ test("agreement: a host restarts with the secret file of an earlier step → it 
     assert.match(found?.action ?? "", /^the file of old is from an earlier step/);
   }
 });
+
+test("agreement: automatic compaction differs → the flag that differs is named", () => {
+  const [MODE, RETENTION] = ["--auto-compaction-mode", "--auto-compaction-retention"];
+  const named = (...all: Record<string, string>[]): unknown[] =>
+    agreementFindings(
+      all.map((settings, at) => ({ name: `h${at}`, settings, unchangedSeconds: 9_000 })),
+    ).map(({ parameters }) => parameters?.["setting"]);
+  const own = { [MODE]: "space", [RETENTION]: "space 5m" };
+  assert.deepEqual(named(own, { [MODE]: "periodic", [RETENTION]: "off" }), [MODE]);
+  assert.deepEqual(named(own, { [MODE]: "space", [RETENTION]: "space 1h" }), [RETENTION]);
+  // 0.9.0 reports one fingerprint for both flags.
+  assert.deepEqual(named(own, { [RETENTION]: "off" }), [`${MODE} or ${RETENTION}`]);
+  assert.deepEqual(named(own, { [RETENTION]: "space 5m" }), []);
+});

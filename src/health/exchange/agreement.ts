@@ -7,6 +7,9 @@ import type { HostHealth } from "./report-routes.ts";
 /** A rolling change is considered stalled if no further host has changed for this long. */
 const STALLED_SECONDS = 600;
 
+const MODE = "--auto-compaction-mode";
+const RETENTION = "--auto-compaction-retention";
+
 type Host = Pick<HostHealth, "name" | "place" | "secrets" | "settings" | "unchangedSeconds">;
 
 /**
@@ -16,11 +19,13 @@ type Host = Pick<HostHealth, "name" | "place" | "secrets" | "settings" | "unchan
 export function agreementFindings(hosts: readonly Host[]): Finding[] {
   const newestFirst = hosts.toSorted((a, b) => a.unchangedSeconds - b.unchangedSeconds);
   const names = new Set(hosts.flatMap(({ settings }) => Object.keys(settings)));
-  return [...names].sort().flatMap((setting) => {
-    const having = newestFirst.filter(({ settings }) => Object.hasOwn(settings, setting));
-    const byValue = [...Map.groupBy(having, ({ settings }) => settings[setting]).values()];
+  return [...names].sort().flatMap((name) => {
+    const having = newestFirst.filter(({ settings }) => Object.hasOwn(settings, name));
+    const byValue = [...Map.groupBy(having, ({ settings }) => settings[name]).values()];
     const [changed = [], ...others] = byValue;
     if (others.length === 0) return [];
+    const setting = name === RETENTION ? compactionFlagOf(having) : name;
+    if (setting === undefined) return [];
     // Treat the difference as a rolling change if the hosts with the new value are the most
     // recently changed hosts, and one of them changed within STALLED_SECONDS.
     const isRolling =
@@ -40,6 +45,17 @@ export function agreementFindings(hosts: readonly Host[]): Finding[] {
     if (!isRolling) return diagnose("settings-differ", facts);
     return diagnose("settings-changing", { ...facts, changed: changed.map(({ name }) => name) });
   });
+}
+
+/**
+ * The flag to name if the retention differs, whose fingerprint covers the mode too. Undefined if
+ * the mode has a finding of its own.
+ */
+function compactionFlagOf(hosts: readonly Host[]): string | undefined {
+  const modes = new Set(hosts.map(({ settings }) => settings[MODE]));
+  const hasUnknown = modes.delete(undefined);
+  if (modes.size > 1) return undefined;
+  return hasUnknown ? `${MODE} or ${RETENTION}` : RETENTION;
 }
 
 function outdatedAmong(hosts: readonly Host[]): string[] {

@@ -18,6 +18,8 @@ type Difference = Facts<{
    * --voter-zones differs from this value.
    */
   stored?: readonly string[];
+  /** The fleet's compaction mode. If set, `groups` has the hosts that ask for another. */
+  compaction?: string;
 }>;
 
 const DEPENDS =
@@ -26,9 +28,19 @@ const DEPENDS =
 const between = ({ groups }: Difference): string =>
   groups.map((names) => `(${list(names)})`).join(" and ");
 
-/** A specific message for differing voter zones or cluster secrets. Otherwise undefined. */
+/** A specific message for differing voter zones, compaction or cluster secrets, or undefined. */
 function explained(facts: Difference): RunbookRow | undefined {
-  const { setting, secretIds, stored, groups, place } = facts;
+  const { setting, secretIds, stored, compaction, groups, place } = facts;
+  if (compaction !== undefined) {
+    return warning(
+      `${setting} of ${list(groups.flat())} differs from the cluster's automatic compaction ` +
+        `(${compaction})`,
+      "the flag has no effect now, but changes what history is kept once most voters have it",
+      "restart these hosts one at a time without the flag; to change the cluster instead, give " +
+        "all hosts the same --auto-compaction-mode and --auto-compaction-retention" +
+        flagsAt(place),
+    );
+  }
   if (stored !== undefined) {
     const change =
       stored.length === 0
@@ -67,8 +79,8 @@ export const AGREEMENT_STATES = {
   /**
    * Hosts differ in [a flag that must match](docs/reference/flags.md), the content of a file or
    * their version, and no host has changed that setting for ten minutes. Also reported if a host
-   * cannot connect because its cluster secret differs, or if its `--voter-zones` differs from the
-   * value stored in the cluster.
+   * cannot connect because its cluster secret differs, or if its `--voter-zones` or its flags of
+   * automatic compaction differ from what the fleet has stored.
    */
   "settings-differ": related(
     (facts) => (facts["isCutOff"] ? { explains: REFUSAL_EFFECTS } : OF_SETTING(facts)),
@@ -98,6 +110,17 @@ export const AGREEMENT_STATES = {
           `if this change is intended, complete it; otherwise correct ${list(facts.changed)}`,
       ),
   ),
+  /**
+   * A fleet of an earlier release may have compacted for space, but neither its flags nor its data
+   * prove it. See [Automatic compaction](docs/operating/capacity.md#automatic-compaction).
+   */
+  "compaction-unknown": ({ place }: Facts<object>) =>
+    warning(
+      "the fleet cannot tell whether it compacted its history before its upgrade or restore",
+      "it keeps all history, which can fill the quota",
+      "restart the hosts one at a time with --auto-compaction-mode=space, or with " +
+        `--auto-compaction-mode=periodic to keep all history${flagsAt(place)}`,
+    ),
   /**
    * A host's secret file or CRL lacks certificate revocations that another host has. The host still
    * enforces those revocations. See [TLS](docs/operating/tls.md).

@@ -67,7 +67,7 @@ export function freeSpace(
     const little = `only ${historyPercent} % of the stored revisions are history`;
     return { action: `${rest}; ${little}, but if those are large, ${discard}`, commands };
   }
-  // Name the mode too: in the chart's extraArgs, a retention alone selects periodic mode.
+  // Name the mode too: without an agent, a retention alone selects periodic mode.
   const change = compactsForSpace
     ? "set --auto-compaction-mode=space with a lower --auto-compaction-retention"
     : "set --auto-compaction-mode=space";

@@ -27,8 +27,8 @@ const TOKENS_MAX = 16;
  * reuse 112 or the key "joinFlags", which logs and stores of earlier releases contain.
  */
 export const RECORDS = {
-  /** The JSON that `holdfast agent` processes share. */
-  fleet: { field: 101, key: Buffer.from("fleet"), write: replace, isRestored: false },
+  /** The JSON that `holdfast agent` processes share. A restore keeps only a part of it. */
+  fleet: { field: 101, key: Buffer.from("fleet"), write: replace, isRestored: true },
   /** The leader's JSON record of the members' releases and of the features in use. */
   features: { field: 102, key: Buffer.from("features"), write: replace, isRestored: false },
   /** The JSON record of leader priorities. */

@@ -12,6 +12,7 @@ import type { Store } from "#mvcc";
 import { QUOTA_FEATURE, type QuotaResult, QuotaTable } from "#quotas";
 import { V2_FEATURE, type V2Result, V2Store } from "#v2store";
 import type { RaftOperation } from "#wire";
+import { FLEET_FEATURE } from "./fleet-record.ts";
 import { recordFeature, StoredRecord } from "./stored-record.ts";
 import { VOTER_ZONES_FEATURE, VoterZones } from "./voter-zones.ts";
 
@@ -25,7 +26,7 @@ export const STORED_FEATURES = {
   leases: LEASE_FEATURE,
   quota: QUOTA_FEATURE,
   v2: V2_FEATURE,
-  fleet: recordFeature("fleet"),
+  fleet: FLEET_FEATURE,
   features: recordFeature("features"),
   priorities: recordFeature("priorities"),
   tokenId: recordFeature("tokenId"),

@@ -122,6 +122,21 @@ for (const [how, replay] of [
     }
   });
 
+  test(`restoreSnapshot: from ${how}, keeps only the compaction mode of the fleet record`, async () => {
+    const space = { mode: "space", periodMs: 1 };
+    for (const [record, kept] of [
+      [{ revision: 9, size: 3, compaction: space }, { compaction: space }],
+      [{ revision: 9, size: 3 }, { compaction: { mode: "unknown" } }],
+      [{ revision: 1, size: 0 }, undefined],
+    ]) {
+      const source = await storeAfter([]);
+      source.put("cluster", Buffer.from("fleet"), Buffer.from(JSON.stringify(record)));
+      const { openBackend } = await restored(source, replay);
+      const { stored } = await machineOn(await openBackend(paths.store));
+      assert.equal(stored.fleet.text, JSON.stringify(kept));
+    }
+  });
+
   test(`restoreSnapshot: from ${how}, follows the rules of every stored feature`, async (t) => {
     const source = await storeAfter([]);
     for (const row of FEATURE_ROWS) {

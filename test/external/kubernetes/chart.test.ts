@@ -143,20 +143,6 @@ test("chart: backups, quota, extra flags and no TLS → the server gets them", {
   assert.equal(flags["auto-compaction-mode"], "periodic");
 });
 
-test("chart: a restore into new volumes → compacts for space, as a new cluster does", {
-  skip,
-}, async () => {
-  const upgrade = ["template", "db", join(ROOT, CHART), "--is-upgrade", "--set=backup.claimName=b"];
-  for (const restore of [true, false]) {
-    const { code, stdout, stderr } = await run("helm", [
-      ...upgrade,
-      `--set=backup.restore=${restore}`,
-    ]);
-    assert.equal(code, 0, stderr);
-    assert.equal(stdout.includes("--auto-compaction-mode=space"), restore);
-  }
-});
-
 test("chart: no backup period → the members choose it by size", { skip }, async () => {
   const { backup } = await configOf({ tls: { enabled: false }, backup: { claimName: "backups" } });
   assert.equal(backup?.isPeriodBySize, true);

@@ -43,8 +43,8 @@ function objectsOf(pods: string): Record<string, object> {
   };
 }
 
-/** What is left without a StatefulSet: the claims of `ordinals`, and perhaps the chart's record. */
-function leftovers(ordinals, hasRecord = false) {
+/** What is left without a StatefulSet: the claims of `ordinals`. */
+function leftovers(ordinals) {
   const names = [...ordinals.map((at) => `data-holdfast-${at}`), "data-holdfast-other-0", "7"];
   const listOf = (kind, items) => ({ apiVersion: "v1", kind: `${kind}List`, items });
   const core = "/api/v1/namespaces/default";
@@ -56,9 +56,6 @@ function leftovers(ordinals, hasRecord = false) {
       names.map((name) => ({ metadata: { name } })),
     ),
     [`${core}/secrets`]: listOf("Secret", []),
-    [`${core}/secrets/holdfast-compacts-for-space`]: hasRecord
-      ? { apiVersion: "v1", kind: "Secret" }
-      : undefined,
   };
 }
 
@@ -85,51 +82,6 @@ async function renderer(t: TestContext) {
     ]);
   };
 }
-
-test("chart: compacts for space → on new volumes, and on those that began so", {
-  skip,
-}, async (t) => {
-  const render = await renderer(t);
-  const restore = "--set=backup.claimName=b,backup.restore=true";
-  for (const [ordinals, hasRecord, args, compacts] of [
-    [[], false, [], true],
-    [[], false, ["--is-upgrade", restore], true],
-    [[0, 1, 2], true, [], true],
-    [[0, 1, 2], true, ["--is-upgrade"], true],
-    [[0, 1, 2], false, [], false],
-    [[0, 1, 2], false, ["--is-upgrade", restore], false],
-  ]) {
-    const { code, stdout, stderr } = await render(leftovers(ordinals, hasRecord), ...args);
-    assert.equal(code, 0, stderr);
-    assert.deepEqual(
-      [
-        stdout.includes("--auto-compaction-mode=space"),
-        stdout.includes("name: holdfast-compacts-for-space"),
-      ],
-      [compacts, compacts && !hasRecord],
-      JSON.stringify([ordinals, hasRecord, args]),
-    );
-  }
-});
-
-test("chart: a retention without a mode → refused if the cluster compacts for space", {
-  skip,
-}, async (t) => {
-  const render = await renderer(t);
-  const retention = "--auto-compaction-retention=1h";
-  for (const [hasRecord, flags, complaint] of [
-    [true, retention, /would delete all older history/],
-    [true, `${retention},--auto-compaction-mode=space`, /^$/],
-    [false, retention, /^$/],
-  ]) {
-    const { stderr } = await render(
-      leftovers([0, 1, 2], hasRecord),
-      "--is-upgrade",
-      `--set=extraArgs={${flags}}`,
-    );
-    assert.match(stderr, complaint);
-  }
-});
 
 test("chart: fewer replicas → refused unless most of the ready pods stay", { skip }, async (t) => {
   const render = await renderer(t);

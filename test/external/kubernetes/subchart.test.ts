@@ -198,8 +198,7 @@ describe("subchart", { skip }, () => {
         '"--listen-peer-urls=http://0.0.0.0:2380",',
         "",
       );
-      // A restore with no StatefulSet in sight begins a new cluster, which compacts for space.
-      return values.backup?.restore ? text.replace('"--auto-compaction-mode=space",', "") : text;
+      return text.replace('"--auto-compaction-mode=space",', "");
     };
     for (const values of [
       {},

@@ -69,6 +69,9 @@ const keepsOldCa = (file: string): Drift => ({
 /** By flag. After a colon comes the name of a further way in which it can differ. */
 const ROWS: Readonly<Record<string, Drift>> = {
   "quota-backend-bytes": { flags: "--quota-backend-bytes=90000000" },
+  "auto-compaction-mode": {
+    flags: "--auto-compaction-mode=revision --auto-compaction-retention=100000000",
+  },
   "auto-compaction-retention": { flags: "--auto-compaction-retention=100h" },
   compat: { flags: "--compat=3.7" },
   cors: { flags: "--cors=https://app.test" },

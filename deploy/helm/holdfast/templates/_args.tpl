@@ -25,9 +25,6 @@
 - --data-dir=/var/lib/holdfast/data
 - --listen-metrics-urls=http://0.0.0.0:2381
 - --quota-backend-bytes={{ include "holdfast.quotaBytes" . }}
-{{- if include "holdfast.compactsForSpace" . }}
-- --auto-compaction-mode=space
-{{- end }}
 {{- if include "holdfast.hasAuth" . }}
 # Unlike a simple token, a JWT is also valid on a member that has restarted or joined since the login.
 - --auth-token=jwt,sign-method=EdDSA,priv-key=/token-key/token.key,ttl=10m
@@ -54,26 +51,6 @@
 - --initial-restore-identity=/backup-identity/key.txt
 {{- end }}
 {{- end }}
-{{- end -}}
-
-{{/*
-"true" for a cluster on new volumes, and for one that began so: an upgrade must delete no history that
-was kept before. A Secret records that, because it stays with the volumes if the StatefulSet or the
-release is deleted. Compaction flags in extraArgs replace the chart's.
-*/}}
-{{- define "holdfast.compactsForSpace" -}}
-{{- $extra := join " " .Values.extraArgs -}}
-{{- $didBefore := lookup "v1" "Secret" .Release.Namespace (include "holdfast.spaceSecret" .) -}}
-{{- if not (contains "-auto-compaction-" $extra) -}}
-{{- $isNew := and (or .Release.IsInstall .Values.backup.restore) (not (include "holdfast.claimOrdinals" . | fromYamlArray)) -}}
-{{- if or $didBefore $isNew }}true{{ end -}}
-{{- else if and $didBefore (not (contains "-auto-compaction-mode" $extra)) -}}
-{{- fail "extraArgs has --auto-compaction-retention without a mode, which would delete all older history; add --auto-compaction-mode=space to keep at least that much, or --auto-compaction-mode=periodic to keep only that much" -}}
-{{- end -}}
-{{- end -}}
-
-{{- define "holdfast.spaceSecret" -}}
-{{- include "holdfast.name" . }}-compacts-for-space
 {{- end -}}
 
 {{- define "holdfast.checkExtraArgs" -}}

@@ -1,7 +1,7 @@
 {{- /*
-Keys, and one record, that are generated if they are missing. They are hooks, and so no part of the
-release: no upgrade, rollback or uninstall touches them. `helm template` cannot tell if they are
-missing, and so renders none.
+Keys that are generated if they are missing. They are hooks, and so no part of the release: no
+upgrade, rollback or uninstall touches them. `helm template` cannot tell if they are missing, and so
+renders none.
 */ -}}
 {{- $secrets := dict -}}
 
@@ -22,10 +22,6 @@ missing, and so renders none.
 
 {{- if include "holdfast.hasAuth" . -}}
 {{- $_ := set $secrets (include "holdfast.tokenSecret" .) (dict "token.key" (genPrivateKey "ed25519" | b64enc)) -}}
-{{- end -}}
-
-{{- if include "holdfast.compactsForSpace" . -}}
-{{- $_ := set $secrets (include "holdfast.spaceSecret" .) (dict "mode" (b64enc "space")) -}}
 {{- end -}}
 
 {{- range $name, $data := $secrets }}

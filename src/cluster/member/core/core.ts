@@ -9,6 +9,7 @@ import type { Consistency } from "#integrity";
 import type { ClusterOrigin, PeerNetwork } from "#peer-api";
 import { Scheduler } from "#scheduler";
 import { RangeReader } from "#wal";
+import { revisionOfRecord } from "#wire";
 import { AlarmRaiser } from "./cluster/alarm-raiser.ts";
 import { BlockedLeader } from "./cluster/blocked-leader.ts";
 import { ClusterService } from "./cluster/cluster-service.ts";
@@ -133,7 +134,8 @@ export function openCore(environment: MemberEnvironment, inputs: MemberInputs): 
  */
 function isCatchingUp({ id, raft, repair, replicas, state }: Membership): boolean {
   if (raft.progressOf(id)?.isLearner !== true || replicas.includesSelf) return false;
-  return repair.awaitsPromotion || state.current.machine.stored.fleet.text !== undefined;
+  // The part of the fleet record that a restore keeps has no revision.
+  return repair.awaitsPromotion || revisionOfRecord(state.current.machine.stored.fleet.text) > 0;
 }
 
 function openBase(environment: MemberEnvironment, { recovered, owner }: MemberInputs): Base {

@@ -22,7 +22,8 @@ export function openFeatures(core: Core) {
   const leases = openLeases(core);
   const priorities = openPriorities(core);
   const files = openFiles(core);
-  const capacity = openCapacity(core, memory.port);
+  const compaction = openCompaction(core);
+  const capacity = openCapacity(core, memory.port, () => compaction.service.mode.mode === "space");
   const features = {
     memory,
     leases,
@@ -31,7 +32,7 @@ export function openFeatures(core: Core) {
     files,
     auth: openAuth(core),
     quotas: openQuotas(core),
-    compaction: openCompaction(core),
+    compaction,
     fleet: openFleet(core, priorities.port, { files: files.service, capacity: capacity.service }),
     replica: openReplica(core),
     servingReport: openServingReport(core),

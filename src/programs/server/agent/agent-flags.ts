@@ -152,6 +152,7 @@ export function agentSettingsOf(config: ServerConfig, usedMachineId = false): Ag
     name,
     zone: flags.zone,
     voterZones,
+    compactionRequest: config.compactionRequest,
     version: HOLDFAST_VERSION,
     peerUrls,
     secretUse: peerSecretUseOf(config),

@@ -1,6 +1,6 @@
 import type { BackupSettings } from "#backup";
 import type { LogOptions, TlsOptions } from "#host";
-import type { MemoryBudgets, Retention } from "#member";
+import type { CompactionRequest, MemoryBudgets, Retention } from "#member";
 import type { BootstrapMember } from "#recovery";
 import type { AuditSettings } from "./audit-config.ts";
 import type { TracingSettings } from "#tracing";
@@ -75,6 +75,7 @@ export interface ServerConfig {
     readonly permitWithoutStream: boolean;
   };
   readonly retention: Retention;
+  readonly compactionRequest: CompactionRequest | undefined;
   /** Undefined if scheduled backups are disabled. */
   readonly backup: BackupSettings | undefined;
   /** The memory budgets, or undefined if there is no memory limit. */

@@ -2,7 +2,7 @@
  * Builds the server's configuration from its flags, and checks the rules that involve more than one
  * flag. Where etcd makes the same check, the error message is copied from etcd.
  */
-import { ELECTION_MS_MAX } from "#base";
+import { ELECTION_MS_MAX, SPACE_RETENTION_MS } from "#base";
 import { type BackupSettings, windowMaxMs } from "#backup";
 import type { Retention } from "#member";
 import { isS3Url } from "#s3/location";
@@ -55,7 +55,7 @@ export function resolveConfig(given: Settings): Resolved {
     ...bootstrapOf(parsed, warnings),
     ...tlsOf(flags),
     keepalive: keepaliveOf(flags),
-    retention: retentionOf(parsed, warnings),
+    ...compactionOf(parsed, warnings),
     backup: backupOf(parsed, warnings),
     memory,
     log: logOf(flags, warnings),
@@ -191,8 +191,17 @@ function keepaliveOf(flags: Flags): ServerConfig["keepalive"] {
   };
 }
 
-/** The least history that `space` mode keeps by default. kube-apiserver keeps as much. */
-const SPACE_RETENTION_MS = 5 * 60_000;
+function compactionOf(
+  parsed: ParsedFlags,
+  warnings: string[],
+): Pick<ServerConfig, "retention" | "compactionRequest"> {
+  const retention = retentionOf(parsed, warnings);
+  const [namesMode = false, namesRetention] = (
+    ["auto-compaction-mode", "auto-compaction-retention"] as const
+  ).map((name) => parsed.isSet(name) && parsed.flags[name] !== "");
+  const isGiven = namesMode || namesRetention;
+  return { retention, compactionRequest: isGiven ? { retention, namesMode } : undefined };
+}
 
 function retentionOf({ flags, isSet }: ParsedFlags, warnings: string[]): Retention {
   const mode = flags["auto-compaction-mode"] || "periodic";
@@ -215,7 +224,7 @@ function retentionOf({ flags, isSet }: ParsedFlags, warnings: string[]): Retenti
     }
     throw new ConfigError(
       "--auto-compaction-mode=space needs a retention above 0; omit --auto-compaction-retention " +
-        "to keep at least 5m, or omit the mode to turn automatic compaction off",
+        "to keep at least 5m, or set the mode to periodic to turn automatic compaction off",
     );
   }
   if (periodMs === 0) return { mode: "off" };

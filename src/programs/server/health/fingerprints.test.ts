@@ -12,7 +12,7 @@ function differences(a: Record<string, string>, b: Record<string, string>): stri
       peerTls: undefined,
       signer: undefined,
     };
-    return fingerprintsOf({ config, isAgent: false, ...files });
+    return fingerprintsOf({ config, isAgent: false, retention: config.retention, ...files });
   });
   return Object.keys(left).filter((name) => left[name] !== right[name]);
 }
@@ -31,6 +31,12 @@ test("fingerprints: a host's own flags, or another spelling of the same effect â
 test("fingerprints: a value, a missing flag or another bucket â†’ that setting differs", () => {
   assert.deepEqual(differences({ "max-txn-ops": "5" }, {}), ["--max-txn-ops"]);
   assert.deepEqual(differences({ "audit-log": "/a.log" }, {}), ["--audit-log"]);
+  assert.deepEqual(differences({ "auto-compaction-retention": "1" }, {}), [
+    "--auto-compaction-retention",
+  ]);
+  assert.ok(
+    differences({ "auto-compaction-mode": "space" }, {}).includes("--auto-compaction-mode"),
+  );
   const buckets = ["s3://one/prod", "s3://two/prod"].map((url) => ({ "backup-location": url }));
   assert.deepEqual(differences(buckets[0], buckets[1]), ["--backup-location"]);
 });

@@ -7,6 +7,7 @@ import { QUOTA_BYTES_DEFAULT } from "#base";
 import type { TlsMaterial } from "#host";
 import type { ClusterSecret } from "#host/pki";
 import type { TokenSigner } from "#io";
+import type { Retention } from "#member";
 import { isS3Url } from "#s3/location";
 import type { ServerConfig } from "../config/config.ts";
 import { type EffectFlagName, FLAGS, type FlagName } from "../config/flag-table.ts";
@@ -25,6 +26,8 @@ export interface InEffect {
   /** The TLS material for outgoing peer connections, which may use a separate certificate. */
   readonly diallingTls?: TlsMaterial | undefined;
   readonly signer: TokenSigner | undefined;
+  /** The member's automatic compaction, which in a fleet may differ from its flags. */
+  readonly retention?: Retention | undefined;
 }
 
 /**
@@ -34,7 +37,10 @@ export interface InEffect {
 const EFFECTS: Readonly<Record<EffectFlagName, (host: InEffect) => unknown>> = {
   "quota-backend-bytes": ({ config }) =>
     Math.max(0, config.flags["quota-backend-bytes"] || QUOTA_BYTES_DEFAULT),
-  "auto-compaction-retention": ({ config }) => config.retention,
+  // "off" is periodic mode without a retention.
+  "auto-compaction-mode": ({ retention }) =>
+    retention?.mode === "off" ? "periodic" : retention?.mode,
+  "auto-compaction-retention": ({ retention }) => retention,
   "auth-token": ({ signer }) => signer && [signer.keyId, signer.ttlMs, signer.canSign],
   // Compare only the IDs of the secrets. Differing revocations are reported by another finding.
   "cluster-secret-file": ({ secret }) => {
@@ -63,7 +69,10 @@ function anchorsOf(tls: TlsMaterial | undefined): string[] {
 
 export function fingerprintsOf(host: InEffect): Record<string, string> {
   const compared = FLAGS.filter(
-    ({ agreement, section }) => agreement !== "none" && (host.isAgent || section !== "Agent"),
+    ({ name, agreement, section }) =>
+      agreement !== "none" &&
+      (host.isAgent || section !== "Agent") &&
+      (host.retention !== undefined || !name.startsWith("auto-compaction-")),
   );
   const rows = compared.map(({ name, agreement }) => {
     const value = host.config.flags[name as FlagName];

@@ -19,6 +19,7 @@ export interface RoleState
   extends Pick<HealthReport, "member" | "agent" | "clientUrls" | "faults"> {
   readonly backupDirectory?: HostHealth["backupDirectory"];
   readonly incarnation?: string | undefined;
+  readonly retention?: InEffect["retention"];
   readonly findings: (isRoot: boolean) => readonly Finding[];
 }
 
@@ -57,7 +58,7 @@ export class HostReporter implements Reporter {
     // Reload the TLS files for the report. They are otherwise reloaded only during a handshake, and
     // a port may see none for months.
     const ofFiles = [host.clientTls, host.peerTls, host.diallingTls];
-    const [{ findings, ...state }, used = 0] = await Promise.all([
+    const [{ findings, retention, ...state }, used = 0] = await Promise.all([
       role(),
       waitAtMost(systemTimers, DESCRIPTORS_WAIT_MS, countDescriptors()),
       ...ofFiles.map(async (tls) => tls?.refreshFiles()),
@@ -71,7 +72,7 @@ export class HostReporter implements Reporter {
         : []),
     ];
     const { current, next, previous } = host.secret?.file ?? {};
-    const settings = fingerprintsOf(host);
+    const settings = fingerprintsOf({ ...host, retention });
     return {
       ...state,
       name,

@@ -15,7 +15,7 @@ import {
 } from "#exchange";
 import { hostDisk, systemClock, systemTimers } from "#host";
 import { type Logger, waitAtMost } from "#io";
-import type { AuthSettings } from "#member";
+import { type AuthSettings, retentionIn } from "#member";
 import { MemberStateReader, clusterReportRoute } from "#metrics-and-probes";
 import { releaseText } from "#peer-api";
 import { diagnose, type Finding } from "#runbook";
@@ -197,6 +197,7 @@ class MemberHealth {
       },
       agent: this.#options.agentState?.(),
       incarnation: member.incarnation,
+      retention: retentionIn(member.compaction.mode),
       backupDirectory: await backupDirectory,
       faults: member.faults(),
       findings: (isRoot) => [...findings(isRoot), ...member.findings(isRoot), ...ofKey],
@@ -208,6 +209,10 @@ class MemberHealth {
     this.clusterFindings = assess(clusterReport).findings;
     revocations.endRound(member.leader !== 0n);
     revocations.setHosts([...clusterReport.members, ...standbys()].map(({ peerUrls }) => peerUrls));
+    // In a rolling upgrade, only the health reports of the earlier release show its mode.
+    const voters = clusterReport.members.filter(({ isLearner }) => !isLearner);
+    const forSpace = voters.filter(({ report }) => report?.member?.status?.compactsForSpace);
+    if (forSpace.length > voters.length / 2) member.compaction.inheritSpace();
     const self = formatId(member.id);
     // If this member has lost its data files, exit, but only if another member is leader. Wait one
     // polling round first, to give the other members time to notice if they lost their files too.

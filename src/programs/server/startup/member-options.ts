@@ -133,5 +133,6 @@ function settingsOf(config: ServerConfig): MemberSettings {
       operations: flags["backend-batch-limit"],
     },
     retention: config.retention,
+    compactionRequest: config.compactionRequest,
   };
 }

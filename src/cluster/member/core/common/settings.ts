@@ -11,6 +11,13 @@ export type Retention =
   /** As much as fits, and at least `periodMs`. */
   | { readonly mode: "space"; readonly periodMs: number };
 
+/** What the flags of automatic compaction ask a fleet for. */
+export interface CompactionRequest {
+  readonly retention: Retention;
+  /** False if only the retention is given. */
+  readonly namesMode: boolean;
+}
+
 export interface AuthSettings {
   readonly hasher: PasswordHasher;
   /** Signs JWTs; undefined if simple tokens are used. */
@@ -68,6 +75,8 @@ export interface MemberSettings {
   readonly compactStepRecords: number;
   readonly compactRestMs: number;
   readonly retention: Retention;
+  /** Under an agent, this takes the place of `retention`. Missing if neither flag is given. */
+  readonly compactionRequest?: CompactionRequest | undefined;
   /** Whether a starting member waits indefinitely for unreachable peers before it votes. */
   readonly rollbackProtection: RollbackProtection;
 }

@@ -21,7 +21,11 @@ interface Memory {
   readonly budgets: { readonly limit: number; readonly state: number };
 }
 
-export function openCapacity(core: Core, memory: Memory | undefined): Feature<MemberCapacity> {
+export function openCapacity(
+  core: Core,
+  memory: Memory | undefined,
+  compactsForSpace: () => boolean,
+): Feature<MemberCapacity> {
   const { state, alarms, owner, recovered } = core;
   const disks = core.repair.files;
   const syncs = new SlowSyncs(recovered.wal.metrics.syncs);
@@ -36,7 +40,7 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
       return disks.isDiskOnlyCause;
     },
     get history() {
-      return historyOf(core);
+      return historyOf(core, compactsForSpace());
     },
   };
   const prefixes = new PrefixSizes({ ...core, maintenancePacer: recovered.maintenancePacer });
@@ -86,7 +90,7 @@ export function openCapacity(core: Core, memory: Memory | undefined): Feature<Me
   };
 }
 
-function historyOf({ state, settings }: Core): Required<CompactionFacts> {
+function historyOf({ state }: Core, compactsForSpace: boolean): Required<CompactionFacts> {
   const {
     currentRevision: revision,
     compactRevision,
@@ -97,6 +101,6 @@ function historyOf({ state, settings }: Core): Required<CompactionFacts> {
     revision,
     isCompacted: compactRevision >= revision,
     historyPercent: Math.ceil((100 * historyCount) / (historyCount + keyCount || 1)),
-    compactsForSpace: settings.retention.mode === "space",
+    compactsForSpace,
   };
 }

@@ -4,10 +4,12 @@
  */
 import { errors } from "#errors";
 import { NONE } from "#raft";
+import type { Retention } from "../../core/common/settings.ts";
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import { AutoCompactor } from "./auto-compactor.ts";
-import { RevisionAges } from "./revision-ages.ts";
+import { type CompactionMode, inheritedMode, modeText, recordedMode, retentionIn } from "./mode.ts";
+import { RevisionAges, spaceEvidenceIn } from "./revision-ages.ts";
 import { diskLimitOf, SpaceCompactor, type SpaceFacts } from "./space-compactor.ts";
 
 /**
@@ -16,26 +18,76 @@ import { diskLimitOf, SpaceCompactor, type SpaceFacts } from "./space-compactor.
  */
 const BESIDE_ETCD_SHARE = 0.5;
 
-export function openCompaction(core: Core): Feature<undefined> {
-  const { retention } = core.settings;
+export interface Compaction {
+  /** The mode in effect. */
+  readonly mode: CompactionMode;
+  /** Makes `space` the mode of a member under an agent, until the fleet has recorded one. */
+  inheritSpace(): void;
+}
+
+export function openCompaction(core: Core): Feature<Compaction> {
+  const { state, settings, owner, logger } = core;
+  const isFleet = owner.place?.isFleet === true;
+  let evidence = spaceEvidenceIn(state.current.backend, state.current.store.currentRevision);
+  const rowNow = (): string | undefined => state.current.machine.stored.fleet.text;
+  let row = rowNow();
+  const modeNow = (): CompactionMode =>
+    isFleet
+      ? (recordedMode(row) ?? inheritedMode(settings.compactionRequest, evidence))
+      : settings.retention;
+  let mode = modeNow();
+  let compactor = compactorFor(core, mode);
+  let isClosed = false;
+  const review = (): void => {
+    row = rowNow();
+    const next = modeNow();
+    if (isClosed || modeText(next) === modeText(mode)) return;
+    logger.info("automatic compaction has changed", { from: modeText(mode), to: modeText(next) });
+    compactor.close();
+    mode = next;
+    compactor = compactorFor(core, mode);
+  };
   return {
-    service: undefined,
+    service: {
+      get mode() {
+        return mode;
+      },
+      inheritSpace: () => {
+        evidence = "current";
+        review();
+      },
+    },
     stored: undefined,
     storeReplaced: undefined,
     findings: undefined,
     metrics: undefined,
-    ...(retention.mode === "space" ? bySpace(core, retention.periodMs) : bySchedule(core)),
+    tick: (nowMs) => {
+      if (row !== rowNow()) review();
+      compactor.tick?.(nowMs);
+    },
+    close: () => {
+      isClosed = true;
+      compactor.close();
+    },
   };
 }
 
-type Hooks = Pick<Feature, "tick" | "close">;
+interface Compactor {
+  readonly tick: Feature["tick"];
+  close(): void;
+}
+
+function compactorFor(core: Core, mode: CompactionMode): Compactor {
+  core.proposer.mayFreeSpace = undefined;
+  return mode.mode === "space" ? bySpace(core, mode.periodMs) : bySchedule(core, retentionIn(mode));
+}
 
 /** Only the leader proposes, to avoid duplicates (CP-08). */
-function bySchedule(core: Core): Hooks {
+function bySchedule(core: Core, retention: Retention): Compactor {
   const { state, raft } = core;
   const compactor = new AutoCompactor({
     ...core,
-    retention: core.settings.retention,
+    retention,
     currentRevision: () => state.current.store.currentRevision,
     compactRevision: () => state.current.store.compactRevision,
     compact: (revision) => {
@@ -45,7 +97,7 @@ function bySchedule(core: Core): Hooks {
   return { tick: undefined, close: () => compactor.close() };
 }
 
-function bySpace(core: Core, periodMs: number): Hooks {
+function bySpace(core: Core, periodMs: number): Compactor {
   const { state, clock, proposer } = core;
   const ages = new RevisionAges(periodMs, state.current.backend, clock.monotonicMs());
   const compactor = new SpaceCompactor({
@@ -62,7 +114,7 @@ function bySpace(core: Core, periodMs: number): Hooks {
     },
     close: () => {
       compactor.close();
-      ages.save(state.current.backend, clock.monotonicMs());
+      ages.close(state.current.store.currentRevision, state.current.backend, clock.monotonicMs());
     },
   };
 }

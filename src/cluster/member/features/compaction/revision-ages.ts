@@ -4,6 +4,7 @@
  * changed clock can make a revision look older than it is.
  */
 import type { Backend } from "#backend";
+import type { SpaceEvidence } from "./mode.ts";
 
 /** The row in table `local` that carries the samples over a restart, as "AGE_MS:REVISION ...". */
 const KEY = Buffer.from("revision-ages");
@@ -14,6 +15,16 @@ type Rows = Pick<Backend, "get" | "put">;
 interface Sample {
   readonly atMs: number;
   readonly revision: number;
+}
+
+/**
+ * Whether the store was compacted for space when it reached `revision`. The row stays when the mode
+ * is turned off, so an older sample proves nothing.
+ */
+export function spaceEvidenceIn(rows: Rows, revision: number): SpaceEvidence {
+  const saved = rows.get("local", KEY)?.toString();
+  if (saved === undefined) return "none";
+  return saved.endsWith(`:${revision}`) ? "current" : "outdated";
 }
 
 export class RevisionAges {
@@ -43,6 +54,12 @@ export class RevisionAges {
   /** The newest revision that is known to be older than the period, or 0. */
   expiredRevision(nowMs: number): number {
     return this.#samples[this.#lastExpired(nowMs)]?.revision ?? 0;
+  }
+
+  /** Takes a last sample, and saves all. */
+  close(revision: number, rows: Rows, nowMs: number): void {
+    if (this.#samples.at(-1)?.revision !== revision) this.#samples.push({ atMs: nowMs, revision });
+    this.save(rows, nowMs);
   }
 
   save(rows: Rows, nowMs: number): void {

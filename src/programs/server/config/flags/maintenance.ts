@@ -6,11 +6,11 @@ const ALWAYS_COMPARED = "Holdfast compares the members' state digests continuous
 export const MAINTENANCE_FLAGS = {
   "auto-compaction-mode": {
     kind: "string",
-    agreement: "none",
+    agreement: "effect",
     default: "periodic",
     help:
       "What history to keep: space for as much as fits the quota, periodic for a time, or " +
-      "revision for a number of revisions.",
+      "revision for a number of revisions. A fleet remembers its mode; a new one has space.",
   },
   "auto-compaction-retention": {
     kind: "string",

@@ -1,0 +1,70 @@
+/**
+ * Chooses the compaction mode of a member that an agent runs. Its flags cannot know how the cluster
+ * ran before, so the fleet record decides, and the flags only ask for a change. Pure.
+ */
+import { parseJsonObject, SPACE_RETENTION_MS } from "#base";
+import { boolean, literal, matches, number, object, union } from "#schema";
+import type { CompactionRequest, Retention } from "../../core/common/settings.ts";
+
+/** "unknown" keeps all history, as "off" does, in a cluster that may have compacted before. */
+export type CompactionMode = Retention | { readonly mode: "unknown" };
+
+const RETENTION = union(
+  object({ mode: literal("off") }),
+  object({ mode: literal("revision"), revisions: number }),
+  object({ mode: literal("periodic"), periodMs: number }),
+  object({ mode: literal("space"), periodMs: number }),
+);
+export const COMPACTION_MODE = union(RETENTION, object({ mode: literal("unknown") }));
+
+export const COMPACTION_REQUEST = object({ retention: RETENTION, namesMode: boolean });
+
+/** What the member's store, or the other voters, show about compaction for space. */
+export type SpaceEvidence = "current" | "outdated" | "none";
+
+/** The mode in the fleet record's row, if it has one. */
+export function recordedMode(row: string | undefined): CompactionMode | undefined {
+  const mode = row === undefined ? undefined : parseJsonObject(row)?.["compaction"];
+  return matches(COMPACTION_MODE, mode) ? mode : undefined;
+}
+
+/**
+ * The mode that `request` asks for in place of `current`. A retention alone means periodic mode to
+ * etcd, but must not switch from another mode: in place of `space`, that deletes all older history.
+ */
+export function requestedMode(
+  { retention, namesMode }: CompactionRequest,
+  current: CompactionMode,
+): Retention | undefined {
+  if (namesMode || retention.mode !== "periodic") return retention;
+  if (current.mode === "space") return { mode: "space", periodMs: retention.periodMs };
+  return current.mode === "off" || current.mode === "periodic" ? retention : undefined;
+}
+
+/** The mode until the fleet has recorded one: that with which the member ran before. */
+export function inheritedMode(
+  request: CompactionRequest | undefined,
+  evidence: SpaceEvidence,
+): CompactionMode {
+  const before = BEFORE[evidence];
+  // In this mode followers compact too, so one new host's flag would delete the cluster's history.
+  if (request?.retention.mode === "space" && evidence !== "current") return before;
+  return (request && requestedMode(request, before)) ?? before;
+}
+
+const BEFORE: Readonly<Record<SpaceEvidence, CompactionMode>> = {
+  current: { mode: "space", periodMs: SPACE_RETENTION_MS },
+  outdated: { mode: "unknown" },
+  none: { mode: "off" },
+};
+
+export function retentionIn(mode: CompactionMode): Retention {
+  return mode.mode === "unknown" ? { mode: "off" } : mode;
+}
+
+/** The mode as a phrase. Equal modes have equal texts. */
+export function modeText(mode: CompactionMode): string {
+  if (mode.mode === "revision") return `revision, with a retention of ${mode.revisions}`;
+  if (mode.mode === "off" || mode.mode === "unknown") return mode.mode;
+  return `${mode.mode}, with a retention of ${mode.periodMs / 1000}s`;
+}
