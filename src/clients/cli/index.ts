@@ -29,7 +29,7 @@ export {
 } from "./go-values.ts";
 export { flagList, groupHelp } from "./help.ts";
 export { formatInitialCluster, parseInitialCluster, parsePeerUrls } from "./initial-cluster.ts";
-export type { Child, CliIo, CliOutput } from "./io.ts";
+export type { ChildEnd, CliIo, CliOutput } from "./io.ts";
 export { scanGoFlags } from "./parse-go.ts";
 export { parseFlags } from "./parse-posix.ts";
 export { warnOfCarriageReturn } from "./password.ts";

@@ -36,6 +36,8 @@ export interface CliIo extends CliOutput {
   onTyped(take: (text: string) => void): (() => void) | undefined;
   /** Runs `handle` at each SIGINT and SIGTERM until the returned function is called. */
   onInterrupt(handle: (signal: "SIGINT" | "SIGTERM") => void): () => void;
+  /** Whether the command has this process to itself, and may take other signals and orphans. */
+  readonly ownsProcess?: boolean;
   /**
    * Starts a child process, with `env` added to this process's environment. The child shares this
    * process's stdout and stderr, and has no stdin.
@@ -45,6 +47,8 @@ export interface CliIo extends CliOutput {
 
 /** A child process. */
 export interface Child {
+  /** Undefined if it could not be started. */
+  readonly pid?: number | undefined;
   /** Resolves with the exit status. Never rejects. */
   readonly ended: Promise<ChildEnd>;
   kill(signal: "SIGTERM" | "SIGKILL"): void;
@@ -52,6 +56,7 @@ export interface Child {
 
 export interface ChildEnd {
   readonly exitCode: number;
+  readonly isSignaled?: true;
   /**
    * How the child failed, in Go's words: `exit status 1`, `signal: killed`. Undefined on success.
    */

@@ -7,7 +7,7 @@ test("child process: its exit is reported in Go's wording, with the exit code", 
   const end = (...words: string[]) => startChild(words, {}, "pipe").ended;
   assert.deepEqual(await end("true"), { exitCode: 0, error: undefined });
   assert.deepEqual(await end("sh", "-c", "exit 3"), { exitCode: 3, error: "exit status 3" });
-  const killed = { exitCode: 255, error: "signal: killed" };
+  const killed = { exitCode: 255, isSignaled: true, error: "signal: killed" };
   assert.deepEqual(await end("sh", "-c", "kill -KILL $$"), killed);
   const missing = 'exec: "no-such-program": executable file not found in $PATH';
   assert.deepEqual(await end("no-such-program"), { exitCode: 1, error: missing });

@@ -30,6 +30,7 @@ export function processIo(): CliIo {
     readPassword,
     onTyped,
     onInterrupt,
+    ownsProcess: true,
     start: (words, env) => startChild(words, env, "inherit"),
   };
 }
@@ -178,13 +179,13 @@ export function startChild(
     child.on("error", (error) => resolve({ exitCode: 1, error: startError(program, error) }));
     child.on("close", (code, signal) => resolve(endOf(code, signal)));
   });
-  return { ended, kill: (signal) => void child.kill(signal) };
+  return { pid: child.pid, ended, kill: (signal) => void child.kill(signal) };
 }
 
 function endOf(code: number | null, signal: NodeJS.Signals | null): ChildEnd {
   if (signal !== null) {
     const name = SIGNAL_TEXTS[signal] ?? String(constants.signals[signal]);
-    return { exitCode: 255, error: `signal: ${name}` };
+    return { exitCode: 255, isSignaled: true, error: `signal: ${name}` };
   }
   return { exitCode: code ?? 1, error: code === 0 ? undefined : `exit status ${code ?? 1}` };
 }

@@ -8,6 +8,7 @@ export {
   killGroupOnExit,
   openPipe,
   prepareExec,
+  reapChild,
   reapChildren,
   setInherited,
   setOpenFilesLimit,
@@ -29,4 +30,13 @@ export {
   ownProcessGroup,
   setForegroundGroup,
 } from "./process/terminal.ts";
+export {
+  descendantsOf,
+  isStopped,
+  liveTreesOf,
+  membersOfGroup,
+  ownChildren,
+  send,
+  signalEach,
+} from "./process/tree.ts";
 export { holdingTimers } from "./system/timers.ts";

@@ -102,7 +102,9 @@ describe("CT ctl", { concurrency: false }, () => {
   });
 
   test("CT-27 lock: the server is unreachable for longer than the TTL → the child program gets SIGTERM", async () => {
-    const told = 'trap "echo told; exit 0" TERM; echo holding; while :; do sleep 0.05; done';
+    // The shell reports on stderr that its child got the signal too.
+    const told =
+      'exec 2>&-; trap "echo told; exit 0" TERM; echo holding; while :; do sleep 0.05; done';
     const other = await start("holdfast");
     try {
       const lock = new CtlRun(

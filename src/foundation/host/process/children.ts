@@ -19,6 +19,7 @@ const POSIX_SPAWN_SETPGROUP = 2;
 /** Space for a posix_spawnattr_t, which takes 336 bytes in glibc and musl. */
 const SPAWN_ATTRIBUTES_BYTES = 512;
 const P_ALL = 0;
+const P_PID = 1;
 const WNOHANG = 1;
 const WSTOPPED = 2;
 const WEXITED = 4;
@@ -61,6 +62,11 @@ export function reapChildren(report?: (event: ChildEvent) => void): boolean {
     else if (code === CLD_CONTINUED) report?.({ kind: "continued", pid });
     else report?.({ kind: "exited", pid, status: code === CLD_EXITED ? value : -value });
   }
+}
+
+/** Reaps one adopted child, if it has exited. */
+export function reapChild(pid: number): void {
+  call("waitid", P_PID, pid, new Int32Array(SIGINFO.words), WEXITED | WNOHANG);
 }
 
 /** Opens a pipe whose two descriptors are close-on-exec. */

@@ -2,11 +2,9 @@
 import type { Lock, Session } from "#client";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { badArgs, type Child, CliError } from "#cli";
+import { badArgs, CliError } from "#cli";
 import { printRange } from "../print/kv.ts";
-
-/** Grace period between SIGTERM and SIGKILL for a command whose lock was lost. */
-const KILL_MS = 5_000;
+import { runJob } from "./lock-job.ts";
 
 export const lock: Command = {
   usage: "<lockname> [exec-command arg1 arg2 ...]",
@@ -14,7 +12,10 @@ export const lock: Command = {
     "Acquires the lock and holds it until interrupted, or until the command exits; the\n" +
     "command's exit code is passed on. The command gets the lock's key and revision in\n" +
     "ETCD_LOCK_KEY and ETCD_LOCK_REV. If the cluster is unreachable for longer than --ttl, the\n" +
-    "lock is lost: the command gets SIGTERM, and SIGKILL 5 s later.",
+    "lock is lost: the command and all its descendants get SIGTERM, and SIGKILL 5 s later.\n" +
+    "A signal is passed on to all of them, and the lock is held until all have ended; those\n" +
+    "that outlive the command by 5 s are killed. A normal exit kills nothing. For a job that\n" +
+    "must also end if this process is killed, use `holdfast guard run --lock`.",
   examples: [
     { line: "etcdctl lock nightly", says: "hold the lock until Ctrl-C" },
     { line: "etcdctl lock nightly -- ./backup.sh --full", says: "run one backup at a time" },
@@ -52,36 +53,11 @@ export const lock: Command = {
 };
 
 async function runHolding(context: Context, held: Lock, command: readonly string[]): Promise<void> {
-  const child = context.io.start(command, {
-    ETCD_LOCK_KEY: held.key.toString("utf8"),
-    ETCD_LOCK_REV: String(held.revision),
-  });
-  const stopForwarding = context.io.onInterrupt((signal) => {
-    // Forward only SIGTERM. The child gets SIGINT directly from the terminal.
-    if (signal === "SIGTERM") child.kill("SIGTERM");
-  });
-  const dismiss = endWith(held.lost, child);
-  const { exitCode, error } = await child.ended;
-  dismiss();
-  stopForwarding();
+  const env = { ETCD_LOCK_KEY: held.key.toString("utf8"), ETCD_LOCK_REV: String(held.revision) };
+  const { exitCode, error } = await runJob(context.io, command, env, held.lost);
   if (held.lost.aborted) throw new CliError("session expired");
   await held.unlock();
   if (error !== undefined) throw new CliError(error, exitCode);
-}
-
-/** Terminates the child when `lost` is aborted. The returned function cancels this. */
-function endWith(lost: AbortSignal, child: Child): () => void {
-  let timer: NodeJS.Timeout | undefined;
-  const terminate = (): void => {
-    child.kill("SIGTERM");
-    timer = setTimeout(() => child.kill("SIGKILL"), KILL_MS);
-  };
-  if (lost.aborted) terminate();
-  else lost.addEventListener("abort", terminate);
-  return () => {
-    lost.removeEventListener("abort", terminate);
-    clearTimeout(timer);
-  };
 }
 
 async function hold(context: Context, held: Lock, interrupt: AbortSignal): Promise<void> {

@@ -5,12 +5,14 @@
 import { constants } from "node:os";
 import {
   foregroundGroup,
+  isStopped,
+  membersOfGroup,
   ownProcessGroup,
   raiseWithDefaultAction,
+  send,
   setForegroundGroup,
 } from "#host/supervision";
 import { decideOnStop, type Foreground } from "../signal-rules.ts";
-import { isStopped, membersOfGroup, send } from "./tree.ts";
 
 export class JobControl {
   readonly #group = ownProcessGroup();

@@ -8,13 +8,15 @@ import {
   bootClock,
   holdingTimers,
   keepOutputBlocking,
+  ownChildren,
   reapChildren,
+  send,
 } from "#host/supervision";
 import { escalationMs, StopTimer } from "../signal-escalation.ts";
 import { removeCgroup } from "./cgroup.ts";
 import type { FromWatchdog, ToWatchdog } from "./messages.ts";
 import { programPath } from "./program-path.ts";
-import { ownChildren, send, signalTree } from "./tree.ts";
+import { signalTree } from "./tree.ts";
 
 /** The guard kills the command itself this long after the watchdog's SIGKILL was due. */
 const BACKSTOP_MS = 100;

@@ -14,11 +14,13 @@ import {
   bootClock,
   type ChildEvent,
   holdingTimers,
+  isStopped,
   keepOutputBlocking,
   killGroupOnExit,
   leadProcessGroup,
   openPipe,
   reapChildren,
+  send,
   setInherited,
   spawnGroupLeader,
 } from "#host/supervision";
@@ -27,7 +29,7 @@ import { goesToGroup } from "../signal-rules.ts";
 import { removeCgroup, spawnInCgroup } from "./cgroup.ts";
 import type { ExecRequest, FromWatchdog, StartMessage, ToWatchdog } from "./messages.ts";
 import { programPath } from "./program-path.ts";
-import { isStopped, send, signalTree } from "./tree.ts";
+import { signalTree } from "./tree.ts";
 
 const cgroup = process.argv[2];
 const guardPid = process.ppid;

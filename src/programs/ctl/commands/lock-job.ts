@@ -1,0 +1,136 @@
+/** The job of `lock`: its command, and every process that descends from it. */
+import { closeSync, openSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { unlessCode } from "#base";
+import type { ChildEnd, CliIo } from "#cli";
+import {
+  becomeSubreaper,
+  IS_LINUX,
+  liveTreesOf,
+  ownChildren,
+  reapChild,
+  signalEach,
+} from "#host/supervision";
+
+/** The time between SIGTERM and SIGKILL. */
+const KILL_MS = 5_000;
+const END_POLL_MS = 50;
+/** How often to look for new processes where orphans cannot be adopted. */
+const SAMPLE_MS = 1_000;
+/** Beside SIGINT and SIGTERM, these would end this process and leave the job running. */
+const OTHER_SIGNALS = ["SIGHUP", "SIGQUIT"] as const;
+
+/**
+ * Runs the command, and resolves with its end. After a signal, or if `lost` is aborted, it resolves
+ * only when no process of the job is left. What a normal exit leaves behind keeps running.
+ */
+export async function runJob(
+  io: CliIo,
+  command: readonly string[],
+  env: Readonly<Record<string, string>>,
+  lost: AbortSignal,
+): Promise<ChildEnd> {
+  const cleanup = new DisposableStack();
+  let isInterrupted = false;
+  const onSignal = (signal: NodeJS.Signals): void => {
+    isInterrupted = true;
+    // A terminal sends these two to the job itself, and a second one often means "do not clean up".
+    const isFromTerminal = (signal === "SIGINT" || signal === "SIGQUIT") && hasTerminal();
+    if (isFromTerminal) job.processes();
+    else job.signal(signal);
+  };
+  cleanup.defer(io.onInterrupt(onSignal));
+  for (const signal of io.ownsProcess === true ? OTHER_SIGNALS : []) {
+    process.on(signal, onSignal);
+    cleanup.defer(() => process.off(signal, onSignal));
+  }
+  // Start only now, so that no signal finds a job without a handler.
+  const job = cleanup.use(new Job(io, command, env));
+  const end = (): void => job.end();
+  lost.addEventListener("abort", end);
+  cleanup.defer(() => lost.removeEventListener("abort", end));
+  if (lost.aborted) end();
+
+  try {
+    const result = await job.ended;
+    if (isInterrupted || lost.aborted || result.isSignaled === true) {
+      job.end();
+      while (job.processes().length > 0) await delay(END_POLL_MS);
+    }
+    return result;
+  } finally {
+    cleanup.dispose();
+  }
+}
+
+class Job {
+  readonly ended: Promise<ChildEnd>;
+  readonly #cleanup = new DisposableStack();
+  /** The children of this process that are part of the job. */
+  readonly #children: () => number[];
+  #known: number[];
+  #isTerminated = false;
+  #isEnding = false;
+
+  constructor(io: CliIo, command: readonly string[], env: Readonly<Record<string, string>>) {
+    const adopts = IS_LINUX && io.ownsProcess === true;
+    const unrelated = adopts ? ownChildren() : [];
+    if (adopts) becomeSubreaper();
+    const { pid, ended } = io.start(command, env);
+    this.ended = ended;
+    this.#known = pid === undefined ? [] : [pid];
+    this.#children = () => (adopts ? ownChildren().filter((one) => !unrelated.includes(one)) : []);
+    if (!adopts) {
+      this.#every(SAMPLE_MS, () => this.processes());
+      return;
+    }
+    // Node reaps only the child that it started.
+    const reap = (): void => {
+      for (const orphan of this.#children()) if (orphan !== pid) reapChild(orphan);
+    };
+    process.on("SIGCHLD", reap);
+    this.#cleanup.defer(() => process.off("SIGCHLD", reap));
+  }
+
+  /** The processes that still run. They are remembered, so that they are found as orphans too. */
+  processes(): number[] {
+    const find = (): number[] => liveTreesOf([...this.#known, ...this.#children()]);
+    const found = find();
+    // Look twice, since a process may fork and exit during one pass.
+    this.#known = found.length > 0 ? found : find();
+    return this.#known;
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    this.#isTerminated ||= signal === "SIGTERM";
+    signalEach(this.processes(), signal);
+  }
+
+  /** Sends SIGTERM unless the job has had it, and SIGKILL later. */
+  end(): void {
+    if (this.#isEnding) return;
+    this.#isEnding = true;
+    if (!this.#isTerminated) this.signal("SIGTERM");
+    // Repeat it, since a process may fork just before it is killed.
+    const killing = setTimeout(
+      () => this.#every(END_POLL_MS, () => this.signal("SIGKILL")),
+      KILL_MS,
+    );
+    this.#cleanup.defer(() => clearTimeout(killing));
+  }
+
+  [Symbol.dispose](): void {
+    this.#cleanup.dispose();
+  }
+
+  #every(periodMs: number, run: () => void): void {
+    const timer = setInterval(run, periodMs);
+    this.#cleanup.defer(() => clearInterval(timer));
+  }
+}
+
+function hasTerminal(): boolean {
+  const descriptor = unlessCode(["ENXIO", "ENOENT", "EACCES"], () => openSync("/dev/tty", "r"));
+  if (descriptor !== undefined) closeSync(descriptor);
+  return descriptor !== undefined;
+}

@@ -1,0 +1,78 @@
+/** Every command that holds a lock for a job ends all of the job's processes before the lock. */
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { after, before, type TestContext, test } from "node:test";
+import { unlessCode } from "#base";
+import { connect } from "#client";
+import { cleanEnv, holdfastCommand, type Server, start } from "../../support/harness/process.ts";
+
+let server: Server;
+before(async () => {
+  server = await start("holdfast");
+  using client = connect({ endpoints: [server.url] });
+  await client.kv.put("key", "value");
+});
+after(() => server.dispose());
+
+function isRunning(pid: number): boolean {
+  const stat = unlessCode(["ENOENT", "ESRCH"], () => readFileSync(`/proc/${pid}/stat`, "latin1"));
+  return stat !== undefined && !stat.includes(") Z ");
+}
+
+/** Runs `script` under the lock. It prints the ID of one process of the job. */
+async function hold(t: TestContext, words: readonly string[], script: string, env = {}) {
+  const { program, args } = holdfastCommand();
+  const line = [...args, ...words, `--endpoints=${server.url}`, "--", "sh", "-c", script];
+  // Without a terminal, as under a supervisor.
+  const holder = spawn(program, line, { env: { ...cleanEnv(), ...env }, detached: true });
+  const exited = once(holder, "exit");
+  const pid = Number((await once(createInterface(holder.stdout), "line"))[0]);
+  t.after(() => {
+    holder.kill("SIGKILL");
+    if (isRunning(pid)) process.kill(pid, "SIGKILL");
+  });
+  return { holder, exited, pid };
+}
+
+const CTL = ["ctl", "lock", "job"];
+const GUARD = ["guard", "run", "--cgroup=off", "--key=key", "--lock=job"];
+/** Takes a moment to end. */
+const SLOW = `sh -c 'trap "sleep 0.3; exit" TERM HUP; echo $$; while :; do sleep 0.1; done'`;
+const WRAPPED = `${SLOW}; true`;
+const ORPHANED = `(setsid ${SLOW} &); sleep 600`;
+
+for (const [name, words, signal, script, env] of [
+  ["ctl lock, an orphan", CTL, "SIGTERM", ORPHANED, {}],
+  ["ctl lock, a child", CTL, "SIGHUP", WRAPPED, {}],
+  ["ctl lock, a child that ignores it", CTL, "SIGINT", `${SLOW} & wait`, {}],
+  ["ctl lock without /proc, a child", CTL, "SIGTERM", WRAPPED, { HOLDFAST_PORTABLE: "1" }],
+  ["guard run --lock, an orphan", GUARD, "SIGTERM", ORPHANED, {}],
+] as const) {
+  test(`${name}: ${signal} → the next holder finds no process of the job`, async (t) => {
+    const { holder, exited, pid } = await hold(t, words, script, env);
+    using client = connect({ endpoints: [server.url] });
+    const next = client.withLock("job", () => isRunning(pid));
+    holder.kill(signal);
+    assert.equal(await next, false);
+    await exited;
+  });
+}
+
+test("ctl lock: the lock is lost → a child that ignores SIGTERM is killed", async (t) => {
+  const script = `sh -c 'trap "" TERM; echo $$; exec sleep 600'; true`;
+  const { exited, pid } = await hold(t, [...CTL, "--ttl=3"], script);
+  using client = connect({ endpoints: [server.url] });
+  const { kvs } = await client.kv.get("job/", { prefix: true });
+  await client.lease.revoke(kvs[0].lease);
+  assert.deepEqual(await exited, [1, null]);
+  assert.equal(isRunning(pid), false);
+});
+
+test("ctl lock: a normal exit → what the command left behind keeps running", async (t) => {
+  const { exited, pid } = await hold(t, CTL, "sleep 600 & echo $!; exit 3");
+  assert.deepEqual(await exited, [3, null]);
+  assert.equal(isRunning(pid), true);
+});
