@@ -126,3 +126,21 @@ for (const kind of ["holdfast", "etcd"] as const) {
     });
   });
 }
+
+test("Guard: the store is full → rejected with that reason", async (t) => {
+  const server = await start("holdfast", { flags: [...FLAGS, "--quota-backend-bytes=100000"] });
+  t.after(() => server.dispose());
+  using client = connect({ endpoints: [server.url] });
+  await client.kv.put("key", "value");
+  await assert.rejects(client.kv.put("large", Buffer.alloc(200_000)), /space exceeded/);
+  await poll("the alarm", () =>
+    client.kv.put("small", "").then(
+      () => false,
+      () => true,
+    ),
+  );
+  await assert.rejects(client.guard({ key: "key" }), {
+    reason: "rejected",
+    message: /space exceeded/,
+  });
+});

@@ -362,8 +362,10 @@ export function describeFailure(error: unknown): string {
 
 /**
  * Whether the cluster refuses the request until an operator acts. That includes a refused token,
- * because the call has already tried to log in again.
+ * because the call has already tried to log in again, and a full store or quota.
  */
 function isRejection(error: ClientError): boolean {
-  return error.code !== Code.CANCELLED && meaningOf(error, false).remedy === "stop";
+  const { remedy } = meaningOf(error, false);
+  if (error.code === Code.RESOURCE_EXHAUSTED && remedy === "report") return true;
+  return error.code !== Code.CANCELLED && remedy === "stop";
 }
