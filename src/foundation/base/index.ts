@@ -26,7 +26,7 @@ export { humanBytes } from "./human-bytes.ts";
 export { bytesText, formatDuration, plural, secondsText, timeText } from "./measure-text.ts";
 export { IdTable } from "./id-table.ts";
 export { IntervalTree, OPEN_END } from "./interval-tree.ts";
-export { parseJson, parseJsonObject, stringsOf } from "./json.ts";
+export { exactNumberText, parseExactJson, parseJson, parseJsonObject, stringsOf } from "./json.ts";
 export {
   bytesFromLatin1,
   compareKeys,

@@ -21,3 +21,24 @@ export function parseJsonObject(text: string): Record<string, unknown> | undefin
 export function stringsOf(value: unknown): string[] {
   return Array.isArray(value) ? value.filter((item) => typeof item === "string") : [];
 }
+
+const RAW = JSON as JSON & {
+  rawJSON(text: string): object;
+  isRawJSON(value: unknown): value is { readonly rawJSON: string };
+};
+
+/**
+ * Like `parseJson`, but rounds no number. Each becomes an object that `exactNumberText` reads, and
+ * that `JSON.stringify` writes as it was.
+ */
+export function parseExactJson(text: string): unknown {
+  if (parseJson(text) === undefined) return undefined;
+  return JSON.parse(text, (_name, value: unknown, context?: { source?: string }) =>
+    typeof value === "number" ? RAW.rawJSON(context?.source ?? "") : value,
+  );
+}
+
+/** The text of a number from `parseExactJson`. Undefined for any other value. */
+export function exactNumberText(value: unknown): string | undefined {
+  return RAW.isRawJSON(value) ? value.rawJSON : undefined;
+}

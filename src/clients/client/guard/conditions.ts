@@ -1,5 +1,6 @@
 /** Checks the values of a guard's keys against its conditions, and detects changes in them. */
-import { parseJson } from "#base";
+import { exactNumberText, parseExactJson } from "#base";
+import { isSameField, isSameText } from "./comparison.ts";
 import { type Denial, deny, type GuardCondition, type GuardValues } from "./types.ts";
 
 const SHOWN_LENGTH_MAX = 80;
@@ -38,8 +39,14 @@ export function checkValues(guarded: Guarded, values: GuardValues): Denial | und
   for (const condition of guarded.conditions) {
     const key = condition.key ?? guarded.key;
     const value = values.get(key);
-    const denial = value === undefined ? missing(key) : check(condition, key, value.toString());
-    if (denial !== undefined) return denial;
+    if (value === undefined) return missing(key);
+    try {
+      const denial = check(condition, key, value.toString());
+      if (denial !== undefined) return denial;
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      return deny("condition-false", `key ${shown(key)} is nested too deeply to be compared`);
+    }
   }
   return undefined;
 }
@@ -55,17 +62,21 @@ function missing(key: string): Denial {
 
 function check(condition: GuardCondition, key: string, value: string): Denial | undefined {
   const { field = "", equals, notEquals } = condition;
+  const text = equals ?? notEquals ?? "";
   let actual = value;
-  if (field !== "") {
-    const json = parseJson(value);
+  let isSame: boolean;
+  if (field === "") isSame = isSameText(value, text);
+  else {
+    const json = parseExactJson(value);
     if (json === undefined) return deny("condition-false", `key ${shown(key)} is not valid JSON`);
     const found = field.split(".").reduce(member, json);
     if (found === undefined) {
       return deny("condition-false", `key ${shown(key)} has no field ${shown(field)}`);
     }
     actual = typeof found === "string" ? found : JSON.stringify(found);
+    isSame = isSameField(found, text);
   }
-  if (equals === undefined ? actual !== notEquals : actual === equals) return undefined;
+  if (isSame === (equals !== undefined)) return undefined;
   const subject = `${field === "" ? "" : `field ${shown(field)} of `}key ${shown(key)}`;
   const wanted = equals === undefined ? "which is excluded" : `not ${shown(equals)}`;
   return deny("condition-false", `${subject} is ${shown(actual)}, ${wanted}`);
@@ -73,6 +84,7 @@ function check(condition: GuardCondition, key: string, value: string): Denial | 
 
 function member(parent: unknown, name: string): unknown {
   if (typeof parent !== "object" || parent === null) return undefined;
+  if (exactNumberText(parent) !== undefined) return undefined;
   return Object.hasOwn(parent, name) ? (parent as Record<string, unknown>)[name] : undefined;
 }
 

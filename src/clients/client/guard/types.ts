@@ -24,7 +24,8 @@ export type GuardMethod = "quorum" | "heartbeat";
 
 /**
  * A requirement on a guarded value. Set exactly one of `equals` and `notEquals`. The condition is
- * false if the key or field is missing.
+ * false if the key or field is missing. The text may be quoted as a JSON string. A field that is a
+ * number, an array or an object is compared by its exact value, however it is spelled.
  */
 export interface GuardCondition {
   /** The full key. Default: the guarded key. */
@@ -71,7 +72,7 @@ export interface Snapshot {
  * Why guarded work must not run.
  *
  * - `unreachable`: no read reached a quorum in time.
- * - `rejected`: the cluster refused a request, for example because a permission is missing.
+ * - `rejected`: the cluster refused a request, as when a permission is missing or it is full.
  * - `heartbeat-stalled`: the heartbeat key has stopped changing.
  * - `member-lagging`: the local member is behind, and no quorum read succeeded.
  * - `cluster-reset`: the cluster was wiped or restored.

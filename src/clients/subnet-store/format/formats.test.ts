@@ -88,10 +88,11 @@ test("subnet lease: values written by flanneld parse, and format back to the sam
 });
 
 test("formatRestored: marks a lease as restored, and keeps its timestamp and unknown fields", () => {
-  const value = '{"PublicIP":"10.0.0.1","BackendData":{"Key":"k"},"Holdfast":{"Since":5}}';
+  const value =
+    '{"PublicIP":"10.0.0.1","BackendData":{"Key":"k"},"Id":7312345678901234567,"Holdfast":{"Since":5}}';
   const restored = lease("10.1.2.0-24", formatRestored(lease("10.1.2.0-24", value)));
   assert.deepEqual([restored.isRestored, restored.sinceMs], [true, 5]);
-  assert.match(restored.value, /"BackendData":\{"Key":"k"\}/);
+  assert.match(restored.value, /"BackendData":\{"Key":"k"\},"Id":7312345678901234567,/);
 });
 
 test("lease: a malformed key or value → rejected", () => {

@@ -2,6 +2,7 @@
  * flannel's lease records: `<prefix>/subnets/10.1.2.0-24` and its JSON value. Holdfast adds one
  * field to the value, "Holdfast", which flanneld ignores.
  */
+import { parseExactJson } from "#base";
 import {
   type Cidr,
   type Family,
@@ -140,7 +141,7 @@ export function formatLease(owner: Owner, sinceMs?: number): string {
 
 /** The lease's value, marked as a copy that its owner has not confirmed. */
 export function formatRestored(lease: SubnetLease): string {
-  const fields = JSON.parse(lease.value) as object;
+  const fields = parseExactJson(lease.value) as object;
   return JSON.stringify({
     ...fields,
     Holdfast: { ...extensionOf(lease, lease.sinceMs), Restored: true },

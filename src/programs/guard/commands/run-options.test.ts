@@ -25,3 +25,15 @@ test("guard run: the user's options override those of the systemd unit before th
 test("guard run: durations take days", () => {
   assert.equal(read("--key=k --start-timeout=1d").startTimeoutMs, 86_400_000);
 });
+
+test("guard run: a condition that could only be misread → refused", () => {
+  const conditionsOf = (text: string) => {
+    const flags = new Flags([...RUN_FLAGS, ...SHARED_FLAGS]);
+    parseFlags(["--key=k", "--require", text], flags);
+    return runOptionsOf(flags, "app", 1).conditions;
+  };
+  for (const text of ["a!==b", "a!='b'", 'a!="b', "a!=b && c!=d", 'a!="b" || c!="d"'])
+    assert.throws(() => conditionsOf(text), /expected one == or !=/, text);
+  assert.deepEqual(conditionsOf(' a != "b && c" '), [{ field: "a", notEquals: '"b && c"' }]);
+  assert.deepEqual(conditionsOf("a==Yg=="), [{ field: "a", equals: "Yg==" }]);
+});

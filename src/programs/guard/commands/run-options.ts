@@ -1,4 +1,5 @@
 /** Declares, parses and validates the flags of `holdfast guard run`. */
+import { parseJson } from "#base";
 import { constants, hostname } from "node:os";
 import { basename } from "node:path";
 import {
@@ -153,10 +154,18 @@ function parseChangeAction(text: string): ChangeAction {
 }
 
 function parseCondition(text: string, key: string, isPrefix: boolean): GuardCondition {
-  const [, left, operator, value] = /^(.*?)\s*(==|!=)\s*(.*)$/s.exec(text) ?? [];
+  const [, left, operator, value = ""] = /^(.*?)\s*(==|!=)\s*(.*)$/s.exec(text.trim()) ?? [];
   if (left === undefined) {
     const form = isPrefix ? "KEY[:FIELD]==VALUE" : "FIELD==VALUE";
     throw usageError(`--require ${JSON.stringify(text)}: expected ${form}, or != in place of ==`);
+  }
+  // Taken as text, each of these would differ from every value, so != would always hold.
+  const isUnclear = /^["'=]|\s(&&|\|\|)\s/.test(value);
+  if (isUnclear && parseJson(value) === undefined) {
+    throw usageError(
+      `--require ${JSON.stringify(text)}: expected one == or !=, and a value that is plain or ` +
+        `in double quotes; if the text is meant, write ${JSON.stringify(value)}`,
+    );
   }
   const comparison = operator === "==" ? { equals: value } : { notEquals: value };
   if (!isPrefix) return { field: left.replace(/^\./, ""), ...comparison };
