@@ -38,7 +38,7 @@ export {
 } from "./files/member-directories.ts";
 export { isMountPoint } from "./files/mounts.ts";
 export { sha256OfFile } from "./files/hash-file.ts";
-export { asMemberUser, giveOwner } from "./files/owner.ts";
+export { asMemberUser, giveOwner, takeOverDirectory } from "./files/owner.ts";
 export { forEachEntry, pinDirectory } from "./files/pinned-directory.ts";
 export { IS_LINUX } from "#native";
 export { freeYoungBuffers } from "./process/free-young-buffers.ts";

@@ -2,6 +2,9 @@
 export const DATA_NAMES = {
   lock: "lock",
   lostAndFound: "lost+found",
+  journal: "conversion.json",
+  oldMove: "agent.moving",
+  oldRecovery: "disaster.ready",
   member: "member",
   format: "format",
   store: "store",

@@ -1,6 +1,7 @@
 /** A worker thread whose methods can be called. If it throws, exits or hangs, its calls fail. */
 import { existsSync, realpathSync } from "node:fs";
 import { getAsset, isSea } from "node:sea";
+import { fileURLToPath } from "node:url";
 import { isMainThread, type Transferable, Worker } from "node:worker_threads";
 import { codeOf, errorText, toError } from "#base";
 import { backoffMs } from "#io";
@@ -244,13 +245,15 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
   #spawn(): Worker {
     const { entry, workerData, heapMb, youngMb = 4 } = this.#options;
     const [name, beside] = entry;
-    const file = new URL(`${name}.${beside.endsWith(".ts") ? "ts" : "js"}`, beside);
+    const path = fileURLToPath(new URL(`${name}.${beside.endsWith(".ts") ? "ts" : "js"}`, beside));
+    const file = detour === undefined ? path : detour.alias + path.slice(detour.directory.length);
     leaveRemovedDirectory();
     // A single executable has no module files, so the worker evaluates the embedded start script,
     // which selects the thread's code by the name in `argv`.
     const worker = new Worker(isSea() ? getAsset("start.js", "utf8") : file, {
       eval: isSea(),
       argv: [name],
+      ...(detour && { execArgv: ["--preserve-symlinks", "--preserve-symlinks-main"] }),
       workerData: workerData?.(),
       resourceLimits: { maxYoungGenerationSizeMb: youngMb, maxOldGenerationSizeMb: heapMb },
     });
@@ -318,4 +321,11 @@ function isWorkingDirectoryRemoved(): boolean {
   } catch (error) {
     return codeOf(error) === "ENOENT";
   }
+}
+
+let detour: { readonly directory: string; readonly alias: string } | undefined;
+
+/** Makes new threads load the code in `directory` by the path `alias`, or again by its own path. */
+export function loadThreadsThrough(way: typeof detour): void {
+  detour = way;
 }

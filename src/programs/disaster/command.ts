@@ -343,7 +343,7 @@ function readPlaces(directories: readonly string[], flags: Flags): SurvivorPaths
 async function inspect(wanted: readonly SurvivorPaths[], io: DisasterIo): Promise<number> {
   const survivors: Survivor[] = [];
   for (const place of wanted)
-    survivors.push(await asMemberUser(place.directory, () => inspectSurvivor(place)));
+    survivors.push(await asMemberUser(place, () => inspectSurvivor(place)));
   for (const survivor of survivors) io.stdout(`${survivorText(survivor)}\n`);
   const unfinished = survivors.find(({ isUnfinished }) => isUnfinished);
   if (unfinished !== undefined) {
@@ -390,7 +390,7 @@ async function withLocks(
 ): Promise<number> {
   const locks: DirectoryLock[] = [];
   try {
-    for (const place of wanted) locks.push(await takeLock(place));
+    for (const place of wanted) locks.push(await asMemberUser(place, () => takeLock(place)));
     return await work(wanted, io);
   } finally {
     for (const lock of locks.toReversed()) await lock.release();
@@ -400,7 +400,7 @@ async function withLocks(
 async function recoverOne(wanted: readonly SurvivorPaths[], io: DisasterIo): Promise<number> {
   for (const place of wanted) {
     const paths = pathsOf(place.directory, place.walDirectory);
-    const finished = await asMemberUser(place.directory, async () =>
+    const finished = await asMemberUser(place, async () =>
       (await finishInterrupted({ disk: hostDisk, paths })) === "recovery"
         ? readRecovered(place)
         : undefined,
@@ -412,7 +412,7 @@ async function recoverOne(wanted: readonly SurvivorPaths[], io: DisasterIo): Pro
   const survivors: Survivor[] = [];
   for (const place of wanted) {
     io.stderr(`reading ${place.directory}\n`);
-    survivors.push(await asMemberUser(place.directory, () => readSurvivor(place)));
+    survivors.push(await asMemberUser(place, () => readSurvivor(place)));
   }
   const marked = survivors.find(isRecovered);
   if (marked !== undefined) {
@@ -424,7 +424,7 @@ async function recoverOne(wanted: readonly SurvivorPaths[], io: DisasterIo): Pro
   if (!chosen || !leftOut || verdict.refusals.length > 0) return refuse(survivors, verdict, io);
   io.stdout(`${survivorText(chosen)}\n${verdictText(verdict)}`);
   const onStep = progressPrinter(io);
-  const { recovered, text } = await asMemberUser(chosen.directory, () =>
+  const { recovered, text } = await asMemberUser(chosen, () =>
     recoverByConsent(chosen, { ...leftOut, onStep }),
   );
   return printRecovered(recovered, io, text);

@@ -35,7 +35,7 @@ export async function compareHashes(
   const compactRevision = Math.max(...trusted.map(({ store }) => store.compactRevision));
   const hashes = new Map<Survivor, number>();
   for (const survivor of trusted) {
-    const hash = await asMemberUser(survivor.directory, () =>
+    const hash = await asMemberUser(survivor, () =>
       hashAt(survivor.storeDirectory as string, revision, compactRevision),
     );
     if (hash !== undefined) hashes.set(survivor, hash);

@@ -38,14 +38,16 @@ export const exportToEtcd: UtlCommand = {
       throw new CliError(`data-dir "${dataDirectory}" has no member: no such directory`);
     }
     const paths = pathsOf(dataDirectory, walDirectory);
-    const lock = await lockMemberDirectories({ dataDirectory, walDirectory });
-    try {
-      await asMemberUser(dataDirectory, () => convert({ disk: hostDisk, paths }, io));
-    } finally {
-      giveOwner(member, member);
-      giveOwner(member, paths.wal);
-      await lock.release();
-    }
+    await asMemberUser({ directory: dataDirectory, walDirectory }, async () => {
+      const lock = await lockMemberDirectories({ dataDirectory, walDirectory });
+      try {
+        await convert({ disk: hostDisk, paths }, io);
+      } finally {
+        giveOwner(member, member);
+        giveOwner(member, paths.wal);
+        await lock.release();
+      }
+    });
   },
 };
 

@@ -38,7 +38,9 @@ type Work<T> = (backend: Backend, paths: DataDirectory) => Promise<T>;
  * directory, and DirectoryInUse if the lock is not released within the timeout.
  */
 export function withStore<T>(options: OfflineOptions, io: CliOutput, work: Work<T>): Promise<T> {
-  return asMemberUser(options.dataDirectory, () => withLockedStore(options, io, work));
+  return asMemberUser({ directory: options.dataDirectory }, () =>
+    withLockedStore(options, io, work),
+  );
 }
 
 async function withLockedStore<T>(
@@ -62,8 +64,7 @@ async function withLockedStore<T>(
   } finally {
     // Give the files back to the owner of the member directory. This tool may run as root, and even
     // a read-only open creates files that the member must be able to write.
-    giveOwner(member, `${member}/store`);
-    giveOwner(member, `${member}/format`);
+    giveOwner(member, member);
     await lock.release();
   }
 }

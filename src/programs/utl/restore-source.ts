@@ -37,11 +37,12 @@ export function restoreFile(
   member: NewMember,
   revisionBump: number,
 ): Promise<RestoredMember> {
-  return withRestoreTarget(member, () =>
-    withPlainSnapshot(path, member.dataDirectory, async (snapshotPath) =>
+  return withRestoreTarget(member, (dataDirectory) =>
+    withPlainSnapshot(path, dataDirectory, async (snapshotPath) =>
       restoreSnapshot({
         ...SYSTEM,
         ...member,
+        dataDirectory,
         clusterToken: member.clusterToken ?? (await tokenOf(snapshotPath)),
         snapshotPath,
         permit: permitToBeginAlone,
@@ -57,12 +58,13 @@ export function restoreLocation(
   member: NewMember,
   progress: Pick<RestoreBackupsOptions, "revisionBump" | "onPlan" | "onState" | "onLeftOut">,
 ): Promise<RestoredMember> {
-  return withRestoreTarget(member, () =>
+  return withRestoreTarget(member, (dataDirectory) =>
     withLocation(location, { disk: hostDisk, ...access }, (opened) =>
       restoreBackups({
         ...SYSTEM,
         ...member,
         ...progress,
+        dataDirectory,
         clusterToken: member.clusterToken ?? TOKEN_DEFAULT,
         location: opened,
         target,

@@ -5,7 +5,7 @@ import { newestSequence, storeFileOf } from "#backend";
 import { closing } from "#base";
 import { CliError } from "#cli";
 import { findDataDirectory } from "#datadir";
-import { hostDisk } from "#host";
+import { asMemberUser, hostDisk } from "#host";
 import { withScratch } from "./scratch.ts";
 import { copyStoreFile } from "./store-file.ts";
 
@@ -17,8 +17,8 @@ const HEAD_BYTES = 128 * 1024;
 const ATTEMPTS_MAX = 10;
 const BLOCK_BYTES = 1024 * 1024;
 
-function headOf(path: string): Promise<Buffer> {
-  return closing(open(path), async (file) => (await file.read(Buffer.alloc(HEAD_BYTES))).buffer);
+async function headOf(file: FileHandle): Promise<Buffer> {
+  return (await file.read(Buffer.alloc(HEAD_BYTES), { position: 0 })).buffer;
 }
 
 /**
@@ -53,17 +53,24 @@ export async function withStoreCopy<T>(
   beside: string,
   use: (path: string) => Promise<T>,
 ): Promise<T> {
-  const { store } = await findDataDirectory(hostDisk, dataDirectory);
+  // The backup may be given to the member's user, so it must hold only what that user can read.
+  const asUser = <R>(work: () => Promise<R>) => asMemberUser({ directory: dataDirectory }, work);
+  const { store } = await asUser(() => findDataDirectory(hostDisk, dataDirectory));
+  const openNewest = async (): Promise<FileHandle> =>
+    open(storeFileOf(store, newestSequence(await readdir(store)) ?? 1));
   const parent = dirname(resolve(beside));
   await hostDisk.makeDirectory(parent, 0o700);
   const place = { parent, name: "backup", remedy: "choose another --backup-dir" };
   return await withScratch(place, async (scratch) => {
     const copy = join(scratch, "store.mdb");
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
-      const path = storeFileOf(store, newestSequence(await readdir(store)) ?? 1);
-      const head = await headOf(path);
-      await (attempt === 0 ? copyStoreFile(path, copy) : updateCopy(path, copy));
-      if (head.equals(await headOf(path))) return await use(copy);
+      const isWhole = await closing(asUser(openNewest), async (file) => {
+        const head = await headOf(file);
+        const path = `/dev/fd/${file.fd}`;
+        await (attempt === 0 ? copyStoreFile(path, copy) : updateCopy(path, copy));
+        return head.equals(await headOf(file));
+      });
+      if (isWhole) return await use(copy);
     }
     throw new CliError(
       `the store in ${dataDirectory} changes faster than it can be copied; stop the member, ` +

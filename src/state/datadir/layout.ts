@@ -94,7 +94,7 @@ const ROWS = {
   wal: [`member/${wal}/`, "wal", "refuses", "keeps", "moves"],
 
   // Despite its name, the journal also covers moves and recoveries.
-  journal: ["conversion.json", "datadir", "refuses", "removes", "removes"],
+  journal: [DATA_NAMES.journal, "datadir", "refuses", "removes", "removes"],
   // Makes etcd exit while renames are unfinished.
   guardStandIn: ["proxy", "datadir", "refuses", "removes", "removes"],
   // The new identity of a member that is being replaced.
@@ -108,8 +108,8 @@ const ROWS = {
   // An unfinished `holdfast disaster recover`.
   recoveryDraft: ["disaster.draft/", "disaster", "refuses", "keeps", "keeps"],
   // This and the next are the unfinished renames of older releases.
-  oldRecovery: ["disaster.ready/", "disaster", "refuses", "removes", "removes"],
-  oldMove: ["agent.moving", "fleet", "agent", "removes", "removes"],
+  oldRecovery: [`${DATA_NAMES.oldRecovery}/`, "disaster", "refuses", "removes", "removes"],
+  oldMove: [DATA_NAMES.oldMove, "fleet", "agent", "removes", "removes"],
   agentState: ["agent.json", "fleet", "agent", "keeps", "keeps"],
   // The socket of `holdfast disaster`. Without an agent, it is open only while the request exists.
   agentSocket: ["agent.sock", "disaster", "keeps", "keeps", "keeps"],

@@ -25,7 +25,8 @@ import { BackendFailed } from "./errors.ts";
 
 const VERSION = "3.5.12";
 
-let installed: string | undefined;
+/** Read now, since root may become a user who cannot reach the file before it opens a store. */
+const INSTALLED = installedVersion();
 
 function installedVersion(): string {
   const require = createRequire(import.meta.url);
@@ -38,7 +39,7 @@ function installedVersion(): string {
 }
 
 /** Throws BackendFailed unless exactly the supported version of lmdb-js is installed. */
-export function checkLmdbVersion(found: string = (installed ??= installedVersion())): void {
+export function checkLmdbVersion(found: string = INSTALLED): void {
   if (found === VERSION) return;
   throw new BackendFailed(
     `the package lmdb ${found} is installed, and any version other than ${VERSION} could ` +

@@ -173,6 +173,10 @@ function recordHolder(descriptor: number): void {
 /** Undefined if the last holder has just removed the file's directory. */
 function openLockFile(path: string): number | undefined {
   unlessCode(["EEXIST"], () => mkdirSync(dirname(path), 0o700));
+  // Root must not write to a file elsewhere, to which the directory's owner has made a link.
+  const [place, file] = [dirname(path), path].map((at) => lstatSync(at, { throwIfNoEntry: false }));
+  if (process.geteuid?.() === 0 && (place?.isSymbolicLink() || (file?.nlink ?? 0) > 1))
+    throw new HostError(`${dirname(path)} is or holds a link; remove it`);
   try {
     return openSync(path, CREATING, 0o600);
   } catch (error) {
