@@ -32,6 +32,12 @@ jobs:
       - run: git config --global --add safe.directory "$PWD"
       - uses: mamba-org/setup-micromamba@v3
       - run: .ci/run
+      - if: always()
+        uses: actions/upload-artifact@v7
+        with:
+          name: times
+          path: .cache/times
+          include-hidden-files: true
   # The client library alone, without the server's packages.
   client:
     strategy:

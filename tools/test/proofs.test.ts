@@ -7,10 +7,11 @@ const all = new Set<string>(STATE_NAMES);
 const allBut = (code: string) => all.difference(new Set([code]));
 const longOnly = { "slow-disk": "it lasts for 30 s" };
 
-test("proofs: any one code is missing → the long suite fails, and names it", () => {
-  assert.deepEqual(faultsOf(all, true, longOnly), []);
+test("proofs: any one code is missing → the full tier or the long suite fails, and names it", () => {
+  assert.deepEqual(faultsOf(new Set(["slow-disk"]), true, longOnly), []);
   for (const code of all) {
-    assert.match(faultsOf(allBut(code), true, longOnly).join(), new RegExp(`^no test .* ${code};`));
+    const faults = faultsOf(allBut(code), code in longOnly, longOnly).join();
+    assert.match(faults, new RegExp(`no test [^;]* ${code};`));
   }
 });
 

@@ -1,11 +1,6 @@
-/**
- * `proofs.ts FILE`: fails unless a run has proved every code of `holdfast health` that is
- * due in it. FILE has a line for each proof, which test/support/fixtures/proof.ts wrote during the
- * run.
- */
-import { existsSync, readFileSync } from "node:fs";
+/** Checks that a whole run has proved every code of `holdfast health` that is due in it. */
+import { readFileSync } from "node:fs";
 import { STATE_NAMES, type StateName } from "../../src/health/runbook/states.ts";
-import { IS_LONG } from "../../test/support/harness/long-suite.ts";
 
 /** The codes that only the long suite proves, and why. */
 const LONG_ONLY: Readonly<Partial<Record<StateName, string>>> = {
@@ -28,23 +23,23 @@ export function faultsOf(
   longOnly = LONG_ONLY,
 ): string[] {
   return STATE_NAMES.flatMap((code) => {
-    const isDue = isLong || longOnly[code] === undefined;
-    if (isDue === proved.has(code)) return [];
-    return isDue
-      ? `no test has raised and cleared the finding ${code}; see test/support/fixtures/proof.ts`
-      : `the finding ${code} is proved without the long suite; take it out of tools/test/proofs.ts`;
+    const isLeftToLong = longOnly[code] !== undefined;
+    if (!proved.has(code) && isLeftToLong === isLong) {
+      return `no test has raised and cleared the finding ${code}; see test/support/fixtures/proof.ts`;
+    }
+    return proved.has(code) && isLeftToLong && !isLong
+      ? `the finding ${code} is proved without the long suite; take it out of tools/test/proofs.ts`
+      : [];
   });
 }
 
-if (process.argv[1] === import.meta.filename) {
-  const [path = ""] = process.argv.slice(2);
-  const lines = existsSync(path) ? readFileSync(path, "utf8").trim().split("\n") : [];
+/** Reads the file to which test/support/fixtures/proof.ts has added a line for each proof. */
+export function checkProofs(path: string, isLong: boolean): { summary: string; faults: string[] } {
+  const lines = readFileSync(path, "utf8").match(/.+/g) ?? [];
   const codesOf = (some: string[]) => new Set(some.map((line) => line.replace(/ .*/, "")));
   const [proved, real] = [codesOf(lines), codesOf(lines.filter((line) => line.endsWith(" real")))];
-  console.log(
-    `${proved.size} of ${STATE_NAMES.length} findings were proved, ${real.size} on real processes`,
-  );
-  const faults = faultsOf(proved, IS_LONG);
-  for (const fault of faults) console.error(fault);
-  if (faults.length > 0) process.exitCode = 1;
+  return {
+    summary: `${proved.size} of ${STATE_NAMES.length} findings were proved, ${real.size} on real processes`,
+    faults: faultsOf(proved, isLong),
+  };
 }

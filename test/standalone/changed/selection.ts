@@ -1,5 +1,5 @@
 /** Chooses what `npm run test:changed` runs after `npm test`, most relevant first. */
-import { allTests, tierOf } from "../../../tools/test/test-files.mjs";
+import { allTests, tierOf } from "../../../tools/test/tiers.ts";
 import { MUTANTS } from "../mutants/list.ts";
 
 export interface Job {
@@ -101,7 +101,7 @@ function trialJobs(isChanged: (file: string) => boolean, seed: number): Job[] {
 }
 
 export function jobsFor(changed: readonly string[], seed: number): Job[] {
-  const files = allTests().filter((path: string) => tierOf(path) === "full") as string[];
+  const files = allTests().filter((path) => tierOf(path) !== "quick");
   const isUsedNearby = (path: string): boolean =>
     path.startsWith("src/") || (path.startsWith("test/") && !path.endsWith(".test.ts"));
   const modules = changed.filter(isUsedNearby).map(moduleOf);

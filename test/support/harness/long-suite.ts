@@ -5,8 +5,8 @@ export const IS_LONG = process.env["LONG_SUITE"] === "1";
 export const SKIP_UNLESS_LONG = !IS_LONG && "in the long suite";
 
 /**
- * Whether the machine runs nothing else, so that a test may demand an idle machine's speed. The
- * qualification's stage `time-limits` sets it, and runs each test file that names this constant.
+ * Whether the machine runs nothing else, so that a test may demand an idle machine's speed. With
+ * `--idle`, as in the gate, the runner sets it and runs each file that names it alone.
  */
 export const IS_IDLE = process.env["IDLE_MACHINE"] === "1";
 

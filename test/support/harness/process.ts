@@ -15,7 +15,7 @@ import { IS_IDLE } from "./long-suite.ts";
 import { freePort } from "./ports.ts";
 
 export const ROOT = dirname(dirname(dirname(dirname(fileURLToPath(import.meta.url)))));
-/** Generous, for busy machines. A process that exits is noticed at once. */
+/** A process that exits is noticed at once. */
 const READY_MS_MAX = 60_000;
 const STOP_MS_MAX = 30_000;
 /** How long a test waits for something that must happen. Only a failing test waits this long. */
@@ -62,6 +62,7 @@ export interface Exit {
 }
 
 const running = new Set<ChildProcess>();
+const members = new Set<ChildProcess>();
 const directories: string[] = [];
 /** The last peer port of each data directory. At another port, it would look like a copy. */
 const peerPorts = new Map<string, number>();
@@ -171,6 +172,18 @@ export async function poll(
   }
 }
 
+/** The runner decides by each file's number of members what may run beside it. */
+function countMember(child: ChildProcess): void {
+  members.add(child);
+  child.once("exit", () => members.delete(child));
+  const allowed = numberFromEnv("MEMBERS_MAX", Number.POSITIVE_INFINITY);
+  if (members.size <= allowed) return;
+  child.kill("SIGKILL");
+  throw new Error(
+    `this file runs more than ${allowed} members at once; stop some, or raise its number in tools/test/members.ts`,
+  );
+}
+
 export class Server {
   readonly kind: Kind;
   readonly dataDirectory: string;
@@ -196,6 +209,7 @@ export class Server {
     this.#isDirectoryOurs = directory.isOurs;
     this.ports = ports;
     running.add(child);
+    countMember(child);
     const collect = (chunk: Buffer): void => {
       this.#log = (this.#log + chunk.toString("utf8")).slice(-LOG_BYTES_MAX);
     };
