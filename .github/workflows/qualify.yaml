@@ -1,14 +1,12 @@
 name: Qualification
 on:
-  schedule:
-    - cron: "17 2 * * *"
   workflow_dispatch:
 permissions:
   contents: read
 jobs:
   qualify:
     runs-on: ubuntu-24.04
-    timeout-minutes: 350
+    timeout-minutes: 200
     container:
       image: debian:12
       # The tests make network namespaces, cgroups and small file systems.
@@ -24,7 +22,7 @@ jobs:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
       - uses: mamba-org/setup-micromamba@v3
-      - run: .ci/qualify --hours 2
+      - run: .ci/qualify
       - if: always()
         run: cat .cache/qualify/report.md >>"$GITHUB_STEP_SUMMARY"
       - if: always()
@@ -33,6 +31,7 @@ jobs:
           name: qualification
           path: |
             .cache/qualify
+            .cache/times
             .cache/sim
             .cache/conformance/*/go.log
           include-hidden-files: true

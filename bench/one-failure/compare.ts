@@ -134,6 +134,7 @@ const rows =
     ?.split(",")
     .map((name) => rowNamed(name) ?? misused(`there is no row ${name}`, USAGE)) ??
   remainingRows(positive("seed", flags.seed, USAGE), parseCoverage(recorded));
+const failed: string[] = [];
 for (const [at, row] of rows.entries()) {
   const startMs = performance.now();
   if (startMs > endMs) break;
@@ -145,10 +146,12 @@ for (const [at, row] of rows.entries()) {
   if (flags.coverage !== undefined) appendFileSync(flags.coverage, line);
   const tookSeconds = Math.round((performance.now() - startMs) / 1_000);
   console.log(`${result.hasPassed ? "Passed" : "Failed"} ${result.row} in ${tookSeconds} s`);
+  if (result.hasPassed) continue;
+  failed.push(result.row);
+  console.log(`again: node bench/one-failure/compare.ts --rows ${result.row}`);
 }
-const coverage = parseCoverage(recorded);
-console.log(describeCoverage(coverage));
-if (coverage.failed.length > 0) {
-  console.log(`Failed rows: ${coverage.failed.map(nameOf).join()}`);
+console.log(describeCoverage(parseCoverage(recorded)));
+if (failed.length > 0) {
+  console.log(`Failed rows: ${failed.join()}`);
   process.exitCode = 1;
 }

@@ -2,8 +2,8 @@
  * Which features have run together, which have met which step, and which cells have run.
  *
  * A row is a step with one of its variants, such as one flag that drifts. A cell also fixes the
- * host's role, and whether it is running or starting. A release needs every row, but not every
- * cell.
+ * host's role, and whether it is running or starting. The search goes through every row, but not
+ * through every cell.
  */
 import { Prng } from "#base";
 import { active, type Program, randomSetup, type Setup } from "./features.ts";

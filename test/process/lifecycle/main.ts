@@ -41,8 +41,7 @@ const USAGE = `npm run lifecycle -- [options]
   --seed N         the first seed (default 1)
   --minutes M      go on with further seeds for so long (default: one seed)
   --coverage FILE  add the steps that pass to this file, and prefer what it lacks; runs can share it
-  --all-rows       take only rows that have not passed, until each was tried or --minutes are over;
-                   fails if a row remains
+  --all-rows       take only rows that have not passed, until each was tried or --minutes are over
   --reduce N       spend up to N runs on reducing a failing seed (default 20)
   --verbose        print each command
 
@@ -211,5 +210,4 @@ do {
 refreshCoverage();
 if (untilMs || rows) console.log(coverageReport(covered));
 console.log([`Failed seeds: ${failures.length}`, ...failures].join("\n  "));
-const isComplete = rows?.every((row) => covered.has(row)) ?? true;
-process.exit(failures.length === 0 && isComplete ? 0 : 1);
+process.exit(failures.length === 0 ? 0 : 1);

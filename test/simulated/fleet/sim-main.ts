@@ -69,6 +69,7 @@ for (let seed = first; seed < first + count; seed += 1) {
     const trace =
       lines === 0 ? "" : cluster.trace.last(lines, /agent:|fault:|operator:|warn:|error:/);
     process.stderr.write(`seed ${seed}: ${String(error)}\n${trace}\n`);
+    process.stderr.write(`again: node test/simulated/fleet/sim-main.ts ${seed} 1 ${kind}\n`);
     process.exitCode = 1;
   });
   cluster.abandon();

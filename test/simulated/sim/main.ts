@@ -185,6 +185,7 @@ async function runDiskLoss(flags: Flags): Promise<boolean> {
     if (failure === undefined) continue;
     failures += 1;
     console.log(`  FAILED at ${Math.round(failure.atMs)} ms: ${failure.check}: ${failure.message}`);
+    console.log(`again: npm run sim -- --disk-loss --seed ${seed} --runs 1`);
   }
   console.log(`${count} runs, ${failures} failed`);
   return failures === 0;

@@ -84,9 +84,14 @@ async function fuzz(name: string, [program, ...words]: string[]): Promise<boolea
   const { status } = spawnSync(program!, words, { env, stdio: ["ignore", output, output] });
   closeSync(output);
   // Without `cov`, no source was instrumented.
-  const runs = /^#(\d+)\s+DONE +cov: /m.exec(readFileSync(log, "utf8"))?.[1];
+  const printed = readFileSync(log, "utf8");
+  const runs = /^#(\d+)\s+DONE +cov: /m.exec(printed)?.[1];
   if (status !== 0 || (runs === undefined && flags.input === undefined)) {
     console.log(`${name}: FAILED; see ${relative(ROOT, log)}`);
+    const input = /Test unit written to (.+)/.exec(printed)?.[1];
+    if (input !== undefined) {
+      console.log(`again: npm run fuzz -- --only ${name} --input ${relative(ROOT, input)}`);
+    }
     return false;
   }
   const coverage = coverageOf(target.SOURCES, env);

@@ -5,7 +5,7 @@ import { breachText, exploreTimelines } from "./search.ts";
 
 const USAGE = `npm run explore -- histories [options]
   --scope a,b    only these: ${TIMELINE_SCOPES.map(({ name }) => name).join(" ")}
-  --large        the bounds of the qualification, not those of CI
+  --large        the bounds of the gate, not those of CI
   --no-gate      hosts decide without lineages, which loses writes
   --mishaps N, --writes N, --changes N, --uploads N
                  at most so many (default: the scope's)`;

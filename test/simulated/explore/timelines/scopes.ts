@@ -20,7 +20,7 @@ export interface Scope {
   readonly mishaps: readonly Mishap[];
   /** For CI. */
   readonly small: Bounds;
-  /** For the qualification. */
+  /** For the gate. */
   readonly large: Bounds;
 }
 
