@@ -23,7 +23,7 @@ import {
   temporary,
 } from "../../../test/support/fixtures/disaster.ts";
 import { isRefusedByEtcd } from "../../../test/support/fixtures/datadir.ts";
-import { IS_LONG } from "../../../test/support/harness/long-suite.ts";
+import { IS_LONG, SKIP_UNLESS_LONG } from "../../../test/support/harness/long-suite.ts";
 import { copyData } from "../../../test/support/harness/sparse-files.ts";
 import { recover, REVISION_BUMP } from "./recover.ts";
 import { type SurvivorPaths, readSurvivor } from "./survivor.ts";
@@ -298,6 +298,8 @@ test("recover: after a kill at any step, no member starts on partial data and a 
   await killEverywhere(t, {});
 });
 
-test("recover: a kill at any step is also safe with a separate WAL directory", async (t) => {
+test("recover: a kill at any step is also safe with a separate WAL directory", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   await killEverywhere(t, { walDirectory: "yes" });
 });

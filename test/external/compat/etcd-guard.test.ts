@@ -122,7 +122,7 @@ test("etcd on a Holdfast directory: renames were interrupted → exits, with or 
 });
 
 test(`etcd on a directory of ${PREVIOUS} that this version opened → exits; ${PREVIOUS} still opens it, and the export works`, {
-  skip: skip || skipWithoutRelease(PREVIOUS),
+  skip: SKIP_UNLESS_LONG || skip || skipWithoutRelease(PREVIOUS),
 }, async (t) => {
   const { serve, utl, assertRefused } = await hostOf(t);
   const root = checkOutRelease(PREVIOUS);

@@ -5,6 +5,7 @@ import { deriveClusterId, deriveMemberId } from "#datadir";
 import { systemDigests } from "#host";
 import { METHODS, TestClient } from "../../support/harness/client.ts";
 import { ProcessCluster } from "../../support/harness/cluster.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { Pki } from "../../support/harness/pki.ts";
 import { freePort } from "../../support/harness/ports.ts";
 import {
@@ -167,7 +168,9 @@ describe("cluster of processes", () => {
     assert.equal(stdout.trim().split("\n").length, 4);
   });
 
-  test("member remove: the removed member exits with code 0 and etcd's log lines, also after a restart, until it is added again (PE-20)", async () => {
+  test("member remove: the removed member exits with code 0 and etcd's log lines, also after a restart, until it is added again (PE-20)", {
+    skip: SKIP_UNLESS_LONG,
+  }, async () => {
     const three = await cluster(3);
     const [leaving] = await three.followers();
     assert.ok(leaving !== undefined);
@@ -227,7 +230,9 @@ describe("cluster of processes", () => {
     assert.equal((await fetch(`${out.url}/health`)).status, 503);
   });
 
-  test("peer TLS: --peer-auto-tls alone → a cluster over https (TL-05)", async () => {
+  test("peer TLS: --peer-auto-tls alone → a cluster over https (TL-05)", {
+    skip: SKIP_UNLESS_LONG,
+  }, async () => {
     const all = await places("a", "b", "c");
     const servers = await Promise.all(
       all.map((one) => begin(one, { flags: [...flagsOf(one, all, "https"), "--peer-auto-tls"] })),

@@ -13,11 +13,11 @@ import { CaughtUpWatch } from "../../support/harness/caught-up-watch.ts";
 import { METHODS, TestClient } from "../../support/harness/client.ts";
 import { ProcessCluster, ClusterMember } from "../../support/harness/cluster.ts";
 import { ctl, CtlRun } from "../../support/harness/ctl.ts";
-import { IS_IDLE } from "../../support/harness/long-suite.ts";
+import { IS_IDLE, IS_LONG, SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { Background, holdfastCommand, temporaryDirectory } from "../../support/harness/process.ts";
 
 const SAMPLE_MS = 10;
-const WRITES_PER_SECOND = 500;
+const WRITES_PER_SECOND = IS_LONG ? 500 : 50;
 /** Half an election timeout. Only an idle machine is held to it. */
 const BEHIND_MS_MAX = 500;
 /** Timeout for a process to start on a busy machine. */
@@ -196,7 +196,7 @@ describe("ctl operations on three members", { timeout: 240_000 }, () => {
     await process.end("SIGKILL");
   }
 
-  test("rolling-restart: under 500 writes/s → no write fails or is lost, and two voters stay caught up throughout", async (t) => {
+  test("rolling-restart: under writes → no write fails or is lost, and two voters stay caught up throughout", async (t) => {
     const exec = hosts.command("");
     const plan = await run("rolling-restart", "--exec", exec, "--dry-run");
     assert.equal(plan.code, 0, plan.stderr);
@@ -242,7 +242,9 @@ describe("ctl operations on three members", { timeout: 240_000 }, () => {
     }
   });
 
-  test("rolling-restart: killed during a restart, and between two → resumes without repeating finished members", async () => {
+  test("rolling-restart: killed during a restart, and between two → resumes without repeating finished members", {
+    skip: SKIP_UNLESS_LONG,
+  }, async () => {
     hosts.restarted.length = 0;
     const exec = hosts.command("");
     let isAsked = false;
@@ -290,7 +292,9 @@ describe("ctl operations on three members", { timeout: 240_000 }, () => {
     assert.equal(health.code, 0, health.stdout + health.stderr);
   });
 
-  test("member replace: the new member loses its data and rejoins → stops, and a rerun completes it", async (t) => {
+  test("member replace: the new member loses its data and rejoins → stops, and a rerun completes it", {
+    skip: SKIP_UNLESS_LONG,
+  }, async (t) => {
     const lost = hosts.memberOf(cluster, "m3");
     const id = (await lost.id()).toString(16);
     await lost.kill();

@@ -90,7 +90,9 @@ describe("holdfast dev", () => {
     assert.equal(existsSync(directory), false);
   });
 
-  test("--hosts 4 --size 3: the standby replaces a killed voter", async () => {
+  test("--hosts 4 --size 3: the standby replaces a killed voter", {
+    skip: SKIP_UNLESS_LONG,
+  }, async () => {
     const child = dev("--hosts", "4", "--size", "3", "--base-port", String(await basePort(8)));
     await child.until((text) => /^ready; pids: /m.test(text), 4 * START_MS_MAX);
     // The host with the lowest id creates the cluster, so it votes.
@@ -124,7 +126,9 @@ describe("holdfast dev", () => {
     assert.equal(await child.end("SIGTERM"), 0);
   });
 
-  test("--data-dir: the directory is kept, and starts the same cluster again", async () => {
+  test("--data-dir: the directory is kept, and starts the same cluster again", {
+    skip: SKIP_UNLESS_LONG,
+  }, async () => {
     const directory = join(temporaryDirectory("dev"), "cluster");
     const port = await basePort(2);
     const parts = ["--members", "1", "--base-port", String(port), "--data-dir", directory];
@@ -172,7 +176,9 @@ describe("holdfast dev", () => {
     rmSync(directory, { recursive: true });
   });
 
-  test("--kill-leader-every: repeatedly kills and restarts the leader", async () => {
+  test("--kill-leader-every: repeatedly kills and restarts the leader", {
+    skip: SKIP_UNLESS_LONG,
+  }, async () => {
     const port = await basePort(6);
     const child = dev("--base-port", String(port), "--kill-leader-every", "2");
     await ready(child);

@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { prove } from "../../support/fixtures/proof.ts";
 import { METHODS } from "../../support/harness/client.ts";
 import { ProcessCluster } from "../../support/harness/cluster.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { memoryDisk } from "../../support/harness/memory-disk.ts";
 import { namespacesMissing } from "../../support/harness/network.ts";
 import { Operator } from "../../support/harness/operator.ts";
@@ -51,7 +52,7 @@ test("full disk: a sole member → takes puts until the last space, and Status l
 });
 
 test("full disk: a snapshot from the leader does not fit → health says what it needs", {
-  skip,
+  skip: SKIP_UNLESS_LONG || skip,
 }, async (t) => {
   const disk = memoryDisk("size=900M");
   const cluster = await ProcessCluster.start("holdfast", {

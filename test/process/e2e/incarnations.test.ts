@@ -166,7 +166,9 @@ test("one member of a running cluster", async (t) => {
   );
 });
 
-test("wiped members with an outdated --initial-cluster rejoin, even the one that lists only itself", async (t) => {
+test("wiped members with an outdated --initial-cluster rejoin, even the one that lists only itself", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const grown = await cluster(t, 1);
   await grown.add();
   await grown.add();

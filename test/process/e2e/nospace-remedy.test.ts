@@ -6,6 +6,7 @@ import { prove } from "../../support/fixtures/proof.ts";
 import { METHODS, type TestClient } from "../../support/harness/client.ts";
 import { ProcessCluster } from "../../support/harness/cluster.ts";
 import { ctl } from "../../support/harness/ctl.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { Operator } from "../../support/harness/operator.ts";
 import { http, LAUNCHER_ENV, poll } from "../../support/harness/process.ts";
 
@@ -98,7 +99,9 @@ test("NOSPACE: compacted and disarmed through one member → a write to another 
 });
 
 // Regression: until the next periodic commit, health said that the quota was far from used up.
-test("NOSPACE: the alarm is raised → every member reports a size that explains it", async (t) => {
+test("NOSPACE: the alarm is raised → every member reports a size that explains it", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const flags = ["--quota-backend-bytes=8000000", "--backend-batch-interval=1h"];
   const cluster = await ProcessCluster.start("holdfast", { members: 2, flags });
   t.after(() => cluster.dispose());
@@ -125,7 +128,9 @@ test("compaction --physical: without a quorum → fails at the default timeout",
   assert.match(stderr, /context deadline exceeded/);
 });
 
-test("NOSPACE from a key index of 96 MiB, twice: delete and compact → the use falls below the warning of health", async (t) => {
+test("NOSPACE from a key index of 96 MiB, twice: delete and compact → the use falls below the warning of health", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const limitBytes = 384 * 1024 * 1024;
   const cluster = await ProcessCluster.start("holdfast", {
     members: 1,

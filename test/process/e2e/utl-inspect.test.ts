@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { connect } from "#client";
 import { pki } from "../../support/fixtures/pki.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import {
   hasEtcd,
   type Kind,
@@ -57,7 +58,7 @@ function objectsIn(output: string): Record<string, unknown>[] {
 }
 
 for (const kind of ["holdfast", "etcd"] as const) {
-  const skip = kind === "etcd" && !hasEtcd() && "needs etcd";
+  const skip = kind === "etcd" && (SKIP_UNLESS_LONG || (!hasEtcd() && "needs etcd"));
 
   test(`utl dump, diff: a killed ${kind} member → has its WAL's writes, and is unchanged`, {
     skip,
@@ -163,7 +164,9 @@ test("utl dump --table: a snapshot, a backup and a data directory → the same r
   assert.match(await expect(128, "holdfast utl dump data --table lease"), /one of keys, leases/);
 });
 
-test("utl diff: --since is after the revision where the timelines parted → an error, not reversed marks", async (t) => {
+test("utl diff: --since is after the revision where the timelines parted → an error, not reversed marks", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const [old, now] = await Promise.all([scene(t, "holdfast"), scene(t, "holdfast")]);
   for (const { kv } of [old, now]) await kv.put("common", "1");
   await old.kv.put("given-up", "1");
@@ -215,7 +218,9 @@ test("utl diff, dump: authentication → strangers are refused, and no password 
   );
 });
 
-test("utl diff: a cluster with the cluster secret → is read with that file", async (t) => {
+test("utl diff: a cluster with the cluster secret → is read with that file", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const directory = temporaryDirectory("inspect");
   await pki(["init", join(directory, "secret")]);
   const { server, expect } = await scene(t, "holdfast");
@@ -231,7 +236,9 @@ test("utl diff: a cluster with the cluster secret → is read with that file", a
   assert.match(output, /^lost {3}create {2}key /);
 });
 
-test("utl dump, diff: unusable arguments or data → an error that says what to do", async (t) => {
+test("utl dump, diff: unusable arguments or data → an error that says what to do", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const wal = temporaryDirectory("wal");
   const { directory, data, server, kv, expect } = await scene(t, "holdfast", [`--wal-dir=${wal}`]);
   await kv.put("key", "value");

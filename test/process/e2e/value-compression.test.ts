@@ -71,7 +71,9 @@ test("--value-compression: on and off for one member, across kills, with equal h
 const SMALL_QUOTA = "--quota-backend-bytes=2000000";
 const AFTER = { key: Buffer.from("after") };
 
-test("--value-compression: a restored store → is compressed at the first start, and fits its quota", async (t) => {
+test("--value-compression: a restored store → is compressed at the first start, and fits its quota", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const cluster = await ProcessCluster.start("holdfast", { members: 1, flags: ON });
   t.after(() => cluster.dispose());
   const member = cluster.member(0);
@@ -87,7 +89,9 @@ test("--value-compression: a restored store → is compressed at the first start
   assert.equal((await ctl([`--endpoints=${restored.url}`, "put", "after", "x"])).stdout, "OK\n");
 });
 
-test("--value-compression: the store of a leader without it → is compressed, and fits the follower's quota", async (t) => {
+test("--value-compression: the store of a leader without it → is compressed, and fits the follower's quota", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const cluster = await ProcessCluster.start("holdfast", { members: 3, flags: SHORT_LOG });
   t.after(() => cluster.dispose());
   const [member] = await cluster.followers();

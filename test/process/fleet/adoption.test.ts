@@ -77,7 +77,9 @@ test(
   (t) => adopt(t, checkOutRelease(PREVIOUS)),
 );
 
-test("fleet: agents start on the data of separate clusters → each warns, and health fails", async (t) => {
+test("fleet: agents start on the data of separate clusters → each warns, and health fails", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const fleet = await Fleet.create(t, 2, []);
   const { program, args } = holdfastCommand();
   await Promise.all(

@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { test } from "node:test";
 import type { FleetStatus } from "#fleet";
 import { ctl } from "../../support/harness/ctl.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { freePort } from "../../support/harness/ports.ts";
 import { holdfastCommand, poll, run } from "../../support/harness/process.ts";
 import { Fleet, Load, withRole } from "./harness.ts";
@@ -156,6 +157,7 @@ test("fleet: three members on four hosts heal after every kind of failure", asyn
 
   await t.test(
     "fleet: one command restores service after all members but one are lost",
+    { skip: SKIP_UNLESS_LONG },
     async () => {
       const [survivor, returning, replaced] = withRole(status, "leader", "voter").map((name) =>
         fleet.host(name),

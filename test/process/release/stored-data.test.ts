@@ -19,8 +19,8 @@ import { readFeatures, startFeatured } from "./featured-member.ts";
 import { startOfPair } from "./replica-pair.ts";
 
 const FIXTURES = join(import.meta.dirname, "fixtures");
-/** The long suite has those between the first release and the last two. */
-const LONG_ONLY = new Set(Object.keys(RELEASES).slice(1, -2));
+/** The long suite has those between the first release and the last. */
+const LONG_ONLY = new Set(Object.keys(RELEASES).slice(1, -1));
 
 function unpack(release: string): string {
   const directory = temporaryDirectory("release");

@@ -5,6 +5,7 @@
  * ROBUSTNESS_RUNS sets how often each fault is injected, and SEED selects the members.
  */
 import { test } from "node:test";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { RUNS, SEED, runScenario } from "./scenario.ts";
 
 const FREEZE_MS = 5_000;
@@ -19,7 +20,9 @@ test(`kill: the leader, ${times} → writes go on, nothing acknowledged is lost`
   });
 });
 
-test(`kill: a follower, ${times} → writes go on, it catches up`, async (t) => {
+test(`kill: a follower, ${times} → writes go on, it catches up`, {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   await runScenario(t, {}, async ({ cluster, load, random }) => {
     const follower = random.pick(await cluster.followers());
     await follower.kill();
@@ -37,7 +40,9 @@ test(`kill: all members at once, ${times} → every acknowledged write survives`
   });
 });
 
-test(`stop: SIGTERM of the leader, ${times} → every write succeeds`, async (t) => {
+test(`stop: SIGTERM of the leader, ${times} → every write succeeds`, {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   await runScenario(t, {}, async ({ cluster, load }) => {
     const leader = await cluster.leader();
     await leader.stop();

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MembershipChange } from "#member";
+import { IS_LONG } from "../../support/harness/long-suite.ts";
 import { SimulatedCluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
@@ -18,6 +19,8 @@ interface Removal {
 
 /** A removal must finish well within this many steps. */
 const MOMENTS_MAX = 200;
+/** Each moment takes a cluster of its own. */
+const STRIDE = IS_LONG ? 1 : 5;
 
 /**
  * Removes one of two voters and cuts power at the given step. As an operator would, it shuts the
@@ -70,11 +73,11 @@ async function removal({ removed, fails, moment }: Removal): Promise<string> {
 
 for (const removed of ["follower", "leader"] as const) {
   for (const fails of ["leader", "follower", "both"] as const) {
-    test(`member remove: the ${removed} of two voters is removed, with a power failure (on: ${fails}) at each step in turn → writes still succeed (CL-05, RA-04)`, async () => {
+    test(`member remove: the ${removed} of two voters is removed, with a power failure (on: ${fails}) at one step after another → writes still succeed (CL-05, RA-04)`, async () => {
       let outcome = "alive";
       const dead: number[] = [];
       let moment = 0;
-      for (; outcome !== "over" && moment < MOMENTS_MAX; moment += 1) {
+      for (; outcome !== "over" && moment < MOMENTS_MAX; moment += STRIDE) {
         outcome = await removal({ removed, fails, moment });
         if (outcome !== "alive" && outcome !== "over") dead.push(moment);
       }

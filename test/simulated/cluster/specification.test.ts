@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
+import { IS_LONG } from "../../support/harness/long-suite.ts";
 import { profileNamed } from "../../support/model/profiles.ts";
 import { whyInvalid } from "../../support/model/specification.ts";
 import { ClusterTraffic } from "./cluster-traffic.ts";
@@ -19,7 +20,7 @@ const PROFILE = {
   timeoutMs: 1_000,
 };
 
-for (const seed of [1, 2]) {
+for (const seed of IS_LONG ? [1, 2] : [1]) {
   test(`specification: seed ${seed}, while a follower lags and restarts → every response is the specified one (KV-02 KV-04 TX-04 TX-05 TX-08 TX-11 DV-12)`, async () => {
     const cluster = await SimulatedCluster.start({ seed, size: 3 });
     const options = { profile: PROFILE, prng: new Prng(seed), usesRpc: true };

@@ -1,11 +1,11 @@
 /**
  * The seeds run in a process of their own, where promises cost less than under the test runner. The
- * long suite adds seeds only for the kinds that have no stage in the qualification.
+ * long suite adds seeds only for the kinds that have no stage in the gate.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { randomRuns } from "../../support/harness/long-suite.ts";
+import { randomRuns, SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { run } from "../../support/harness/process.ts";
 import { STRAYS } from "./sim-aftermath.ts";
 import { MISHAPS } from "./sim-forks.ts";
@@ -25,6 +25,12 @@ async function simulate(kind: string, first: number, count: number): Promise<str
 }
 
 test("fleet simulation: keeps one cluster and a quorum with data, changes one member at a time, and converges", async () => {
+  assert.ok((await simulate("faults", 1, 5)).length > 5);
+});
+
+test("fleet simulation: twenty seeds → every kind of fault occurs", {
+  skip: SKIP_UNLESS_LONG,
+}, async () => {
   assert.deepEqual(await simulate("faults", 1, 20), [...new Set(FAULTS)].sort());
 });
 
@@ -71,7 +77,9 @@ test("fleet simulation: a switchover between sites 40 ms apart → writes pause 
   t.diagnostic((await simulate("pause", 1, randomRuns(1, 20))).join("\n"));
 });
 
-test("fleet simulation: a cut link or a killed leader at each step of a switchover → it finishes, and loses nothing", async () => {
+test("fleet simulation: a cut link or a killed leader at each step of a switchover → it finishes, and loses nothing", {
+  skip: SKIP_UNLESS_LONG,
+}, async () => {
   const faults = await simulate("switchover", 0, randomRuns(STEPS, 300));
   assert.equal(new Set(faults.map((fault) => /\d+$/.exec(fault)?.[0])).size, STEPS);
 });

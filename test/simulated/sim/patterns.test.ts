@@ -6,7 +6,7 @@ import { simulateInWorker } from "./sim-worker.ts";
 
 const RUN_MS = 15_000;
 
-for (let seed = 1; seed <= randomRuns(6, 300); seed += 1) {
+for (let seed = 1; seed <= randomRuns(3, 300); seed += 1) {
   test(`sim: the client's patterns under the faults of seed ${seed} → they keep their promises`, async () => {
     const { failure, figures } = await simulateInWorker({
       seed,

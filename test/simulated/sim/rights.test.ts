@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
-import { randomRuns } from "../../support/harness/long-suite.ts";
+import { randomRuns, SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { SimulatedCluster } from "../cluster/harness.ts";
 import { nextCall } from "./rights/calls.ts";
 import { RightsTraffic } from "./rights/traffic.ts";
@@ -10,7 +10,7 @@ import { simulateInWorker } from "./sim-worker.ts";
 
 const RUN_MS = 15_000;
 
-for (let seed = 1; seed <= randomRuns(4, 300); seed += 1) {
+for (let seed = 1; seed <= randomRuns(2, 300); seed += 1) {
   test(`sim: rights change under the faults of seed ${seed} → no call succeeds without permission`, async () => {
     const options = { seed, simulatedMs: RUN_MS, hasRights: true };
     const { failure, figures } = await simulateInWorker(options);
@@ -20,7 +20,9 @@ for (let seed = 1; seed <= randomRuns(4, 300); seed += 1) {
   });
 }
 
-test("sim: rights without faults → every call is served with a token and with a certificate", async (t) => {
+test("sim: rights without faults → every call is served with a token and with a certificate", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const cluster = new SimulatedCluster({ seed: 1, size: 1, hasClientCertificates: true });
   t.after(() => cluster.abandon());
   const traffic = new RightsTraffic(cluster, new Prng(1));

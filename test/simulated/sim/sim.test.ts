@@ -4,11 +4,11 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { randomRuns } from "../../support/harness/long-suite.ts";
+import { IS_LONG, randomRuns } from "../../support/harness/long-suite.ts";
 import { simulateInWorker } from "./sim-worker.ts";
 import { oneLine } from "./report.ts";
 
-const SEEDS = Number(process.env["SIM_SEEDS"] ?? 24);
+const SEEDS = Number(process.env["SIM_SEEDS"] ?? (IS_LONG ? 24 : 4));
 const FIRST = Number(process.env["SIM_FIRST"] ?? process.env["SEED"] ?? 1);
 const RUN_MS = Number(process.env["SIM_MS"] ?? 15_000);
 
@@ -23,7 +23,7 @@ for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
   });
 }
 
-for (let seed = FIRST; seed < FIRST + randomRuns(SEEDS / 8, 125); seed += 1) {
+for (let seed = FIRST; seed < FIRST + randomRuns(1, 125); seed += 1) {
   test(`sim: replicas and faults from seed ${seed} → nothing is lost, and the replicas stay`, async () => {
     const options = { seed, simulatedMs: RUN_MS, hasReplicas: true };
     const { failure, figures } = await simulateInWorker(options);

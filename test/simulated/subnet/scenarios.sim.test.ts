@@ -11,7 +11,7 @@ import { numberFromEnv } from "../../support/harness/process.ts";
 import type { Data } from "./sim/store.ts";
 import { HOUR_MS, type SimulatedHost, STATE_FILE, SUBNET_FILE, World } from "./sim/world.ts";
 
-const RUNS = numberFromEnv("SUBNET_RUNS", randomRuns(20, 500));
+const RUNS = numberFromEnv("SUBNET_RUNS", randomRuns(5, 500));
 const FIRST_SEED = numberFromEnv("SEED", 1);
 
 class Run {
