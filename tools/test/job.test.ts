@@ -58,6 +58,11 @@ for (const [what, body, says, job] of [
     /the hook/,
   ],
   [
+    "has a failing test that is marked as to do",
+    `test("a", { todo: true }, () => { throw new Error("the gap"); });`,
+    /the gap/,
+  ],
+  [
     "never ends",
     `test("a", () => {}); setInterval(() => {}, 1000);`,
     /did not end within/,
@@ -82,7 +87,7 @@ for (const [what, body, says, job] of [
     { members: 1, isCounted: true },
   ],
 ]) {
-  test(`job: a file ${what} → it counts as failed, and the report says why`, async () => {
+  test(`job: a file ${what as string} → it counts as failed, and the report says why`, async () => {
     const result = await run([body], job);
     assert.match(failureText(result, ""), says);
     assert.match(countsLine([result]), / 1 failed/);

@@ -25,8 +25,8 @@ const CONSEQUENCES = new Set(["subtestsFailed", "cancelledByParent"]);
 async function* report(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
   for await (const event of events) {
     if (event.type !== "test:pass" && event.type !== "test:fail") continue;
-    const { name, file = "", nesting, details, skip, todo } = event.data;
-    const error = event.type === "test:fail" && !todo ? event.data.details.error : undefined;
+    const { name, file = "", nesting, details, skip } = event.data;
+    const error = event.type === "test:fail" ? event.data.details.error : undefined;
     const isCause = error !== undefined && !CONSEQUENCES.has(Reflect.get(error, "failureType"));
     const result: TestResult = {
       name,

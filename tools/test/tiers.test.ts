@@ -39,7 +39,7 @@ test("tiers: a unit test is quick; a random one, one that starts a program, and 
 });
 
 test("tiers: every file that declares tests → a job of CI or of the gate runs it, once", () => {
-  const declaring = ["bench", "deploy", "src", "test", "tools"]
+  const declaring: string[] = ["bench", "deploy", "src", "test", "tools"]
     .flatMap((directory) => filesBelow(directory))
     .filter((path) => /\.(test|spec)\.[cm]?[jt]sx?$/.test(path));
   const filesOf = (paths: string[], isLong: boolean) =>
@@ -107,4 +107,10 @@ test("simulations: none has a time limit or starts a cluster", () => {
   const needsRealTime = (path: string) =>
     checksTime(path) || /harness\/(cluster|ctl|ports)\.ts/.test(readFileSync(path, "utf8"));
   assert.deepEqual(simulations.filter(needsRealTime), []);
+});
+
+test("tiers: no test is marked as the only one, which would hide the others in its process", () => {
+  const isMarked = (path: string) =>
+    /\b(test|it|describe|suite)\.only\(|\bonly: true/.test(read(path));
+  assert.deepEqual(all.filter(isMarked), []);
 });
