@@ -17,7 +17,8 @@ jobs:
       volumes:
         - tmp:/tmp
     steps:
-      - run: apt-get update && apt-get install --yes git ca-certificates curl bzip2
+      # The cache is found only with the compressor that saved it.
+      - run: apt-get update && apt-get install --yes git ca-certificates curl bzip2 zstd
       - uses: actions/checkout@v7
         with:
           # The upgrade tests run earlier releases from the history.

@@ -5,7 +5,7 @@ import { type TestContext, test } from "node:test";
 import { poll, temporaryDirectory } from "../../support/harness/process.ts";
 import { runStage } from "./stage.ts";
 
-function start(t: TestContext, program: string) {
+function start(t: TestContext, program: string, minutesMax = 10) {
   const directory = temporaryDirectory("stage");
   const [command, log] = [join(directory, "main.mjs"), join(directory, "log")];
   writeFileSync(command, program);
@@ -15,7 +15,12 @@ function start(t: TestContext, program: string) {
   const stage = { name: "a", command, summary: /^total/, failure: /^wrong/ };
   const logged = (text: string) =>
     poll(text, () => existsSync(log) && readFileSync(log, "utf8").includes(text));
-  return { printed, stop, logged, result: runStage(stage, log, stop.signal) };
+  return {
+    printed,
+    stop,
+    logged,
+    result: runStage(stage, log, { signal: stop.signal, minutesMax }),
+  };
 }
 
 const WAITS = `console.log("waits"); setInterval(() => {}, 1000);`;
@@ -49,4 +54,10 @@ test("stage: the time runs out after a failure → that was printed at once, and
   assert.equal(printed.at(-1), "a: wrong sum");
   stop.abort();
   assert.equal((await result).outcome, "FAILED");
+});
+
+test("stage: it never ends → it is stopped, and has failed", async (t) => {
+  const { printed, result } = start(t, WAITS, 0.002);
+  assert.equal((await result).outcome, "FAILED");
+  assert.ok(printed.includes("a: did not end within 0.002 minutes"));
 });

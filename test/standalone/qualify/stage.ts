@@ -34,12 +34,20 @@ const STOP_MS_MAX = 30_000;
 const targets = new Set<number>();
 atExit(() => targets.forEach((target) => process.kill(target, "SIGTERM")));
 
-/** `signal` stops the stage, with all its children. */
+export interface Limits {
+  /** Stops the stage, with all its children. */
+  readonly signal: AbortSignal;
+  /** A stage that takes longer is hung. It is stopped, and has failed. */
+  readonly minutesMax: number;
+}
+
 export async function runStage(
   stage: Stage,
   logPath: string,
-  signal?: AbortSignal,
+  limits?: Limits,
 ): Promise<StageResult> {
+  const overdue = limits && AbortSignal.timeout(Math.ceil(limits.minutesMax * 60_000));
+  const signal = limits && AbortSignal.any([limits.signal, overdue!]);
   const { name, command } = stage;
   console.log(`${name}: node ${command} > ${logPath}`);
   const startMs = performance.now();
@@ -72,6 +80,10 @@ export async function runStage(
 
   let killer: NodeJS.Timeout | undefined;
   const stop = (): void => {
+    if (overdue?.aborted) {
+      hasFailed = true;
+      console.log(`${name}: did not end within ${limits!.minutesMax} minutes`);
+    }
     process.kill(target, "SIGTERM");
     killer = setTimeout(() => process.kill(target, "SIGKILL"), STOP_MS_MAX);
   };

@@ -19,6 +19,7 @@ The kinds are: ${names.join(" ")}
 ${DIRECTORY} gets report.md, the logs of failed turns, and the rows that have passed.`;
 /** One for each core of CI's machines. */
 const TURNS_AT_ONCE = 2;
+const TURN_MINUTES_MAX = 45;
 
 const flags = flagsOf(
   {
@@ -41,7 +42,7 @@ const done: { turn: Turn; result: StageResult; log: string }[] = [];
 
 async function take(turn: Turn, seed: number): Promise<void> {
   const log = join(ROOT, DIRECTORY, `${turn.name}-${seed}.log`);
-  const result = await runStage(turn, log, end);
+  const result = await runStage(turn, log, { signal: end, minutesMax: TURN_MINUTES_MAX });
   done.push({ turn, result, log });
   if (result.outcome !== "FAILED") rmSync(log);
   // The next turn begins the table again.
