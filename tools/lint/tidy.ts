@@ -276,7 +276,7 @@ const BANNED_CODE = [
   /(?<![.\w])(?:const\s+)?enum\s+\w+\s*\{/g,
   /\bexport\s+default\b/g,
   /\bas\s+any\b/g,
-  /\.only\s*\(/g,
+  /\.only\s*\(|\bonly: true\b/g,
   /\bdebugger\b/g,
 ];
 /** To-do markers, each split in two so that this file does not match its own rule. */

@@ -108,9 +108,3 @@ test("simulations: none has a time limit or starts a cluster", () => {
     checksTime(path) || /harness\/(cluster|ctl|ports)\.ts/.test(readFileSync(path, "utf8"));
   assert.deepEqual(simulations.filter(needsRealTime), []);
 });
-
-test("tiers: no test is marked as the only one, which would hide the others in its process", () => {
-  const isMarked = (path: string) =>
-    /\b(test|it|describe|suite)\.only\(|\bonly: true/.test(read(path));
-  assert.deepEqual(all.filter(isMarked), []);
-});
