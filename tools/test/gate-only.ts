@@ -35,7 +35,7 @@ export const GATE_ONLY: Readonly<Record<string, readonly string[]>> = {
     ...within("process/fleet", "standby-health"),
   ],
   "they measure, or need a large store": [
-    ...within("process/e2e", "bounds", "heal-time", "leader-stop"),
+    ...within("process/e2e", "bounds", "heal-time", "leader-stop", "space-compaction"),
   ],
   "they play whole lives of a cluster": [...within("process/lifecycle", "lifecycle")],
   "they test the simulator's faults, or the harnesses of the gate and the benchmarks": [

@@ -22,7 +22,7 @@ const STOP_MS_MAX = 30_000;
 const EVENT_MS_MAX = 30_000;
 /** Timeout of a request that is repeated anyway, or that is expected to get no response. */
 export const PROBE_MS_MAX = 2_000;
-const POLL_MS_MAX = 50;
+const POLL_MS_MAX = 200;
 const LOG_BYTES_MAX = 8 * 1024 * 1024;
 
 export type Kind = "etcd" | "holdfast";
@@ -168,7 +168,7 @@ export async function poll(
     const waitedMs = performance.now() - startMs;
     if (waitedMs > deadlineMs) throw new Error(`${what}: not within ${deadlineMs} ms`);
     // A hundred requests a second take a tenth of a core, so a long wait asks less often.
-    await delay(Math.min(10 + waitedMs / 25, POLL_MS_MAX));
+    await delay(Math.min(10 + waitedMs / 10, POLL_MS_MAX));
   }
 }
 
