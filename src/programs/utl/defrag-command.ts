@@ -42,7 +42,11 @@ async function defragment(flags: Flags, io: CliOutput): Promise<void> {
       log("defragmenting", { path: paths.store, "current-db-size-bytes": before });
       await keepOtherStore(hostDisk, paths.root);
       await linkStore(hostDisk, paths.root);
-      await pruneOtherStores(hostDisk, paths.root, backend, () => Promise.resolve());
+      const others = await pruneOtherStores(hostDisk, paths.root, backend, () => Promise.resolve());
+      for (const { path, keptBecause: reason } of others) {
+        if (reason === undefined) log("deleted a copy of the store", { path });
+        else log("kept another store file, whose data is not served", { path, reason });
+      }
       await backend.defragment();
       await recordFormat(hostDisk, paths, backend.compression);
       await linkStore(hostDisk, paths.root);

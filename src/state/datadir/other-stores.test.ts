@@ -29,7 +29,7 @@ const put =
 async function isKept(
   t: TestContext,
   change: (store: Backend, copy: string, file: string) => void,
-  { name = "db.replaced", index = 6 } = {},
+  { name = "db.replaced", index = 5, disk = hostDisk } = {},
 ): Promise<boolean> {
   const root = mkdtempSync(join(tmpdir(), "holdfast-other-stores-"));
   t.after(() => rmSync(root, { recursive: true }));
@@ -46,7 +46,7 @@ async function isKept(
     store.setApplied({ index, term: 1 });
     await store.commit();
     const before = readFileSync(copy);
-    const [found] = await pruneOtherStores(hostDisk, root, store, () => Promise.resolve());
+    const [found] = await pruneOtherStores(disk, root, store, () => Promise.resolve());
     const stays = found?.keptBecause !== undefined;
     assert.deepEqual(readdirSync(paths.snapshots), stays ? [name] : []);
     if (stays) assert.ok(readFileSync(copy).equals(before));
@@ -54,9 +54,8 @@ async function isKept(
   });
 }
 
-test("pruneOtherStores: the store has every row of the file, or is that file → deleted", async (t) => {
-  assert.ok(!(await isKept(t, () => undefined, { index: 5 })));
-  assert.ok(!(await isKept(t, put("key", revision(3)), { name: "db.replaced+" })));
+test("pruneOtherStores: a copy of the store as it is now, or a link to it → deleted", async (t) => {
+  assert.ok(!(await isKept(t, () => undefined, { name: "db.replaced+" })));
   const link = (_: Backend, copy: string, file: string): void => {
     rmSync(copy);
     linkSync(file, copy);
@@ -73,4 +72,14 @@ test("pruneOtherStores: the file has anything else, or cannot be read → kept a
     await isKept(t, (_, copy) => truncateSync(copy, readFileSync(copy).length / 2)),
     "torn",
   );
+});
+
+test("pruneOtherStores: a backup of an earlier state → kept, although the store has its rows", async (t) => {
+  assert.ok(await isKept(t, put("key", revision(3), "a deletion"), { index: 6 }));
+});
+
+test("pruneOtherStores: the copy cannot be deleted → kept, without an error", async (t) => {
+  const remove = (path: string): Promise<void> =>
+    path.endsWith("-lock") ? hostDisk.remove(path) : Promise.reject(new Error("EPERM"));
+  assert.ok(await isKept(t, () => undefined, { disk: { ...hostDisk, remove } }));
 });

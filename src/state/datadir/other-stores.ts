@@ -1,4 +1,4 @@
-/** Deletes the store files set aside in `member/snap`, if the store has all their data. */
+/** Deletes the store files set aside in `member/snap`, if they are copies of the current store. */
 import {
   type Backend,
   CLUSTER_LINEAGE,
@@ -46,19 +46,22 @@ export async function pruneOtherStores(
     let keptBecause: string | undefined;
     try {
       if ((await closing(disk.open(path, "read"), otherFormatOf))?.isStore !== true) continue;
-      const isHeld = (await disk.identify?.(path)) === own || (await holdsFile(store, path, pause));
-      if (!isHeld) keptBecause = "it has data that the store lacks";
+      const isHeld =
+        (await disk.identify?.(path)) === own ||
+        (await holdsFile(store, path, pause).finally(async () => {
+          if (await disk.exists(`${path}-lock`)) await disk.remove(`${path}-lock`);
+        }));
+      if (isHeld) await disk.remove(path);
+      else keptBecause = "it differs from the store, and may be a backup";
     } catch (error) {
-      keptBecause = `it cannot be compared with the store: ${errorText(error)}`;
+      keptBecause = `it cannot be compared with the store, or deleted: ${errorText(error)}`;
     }
-    if (await disk.exists(`${path}-lock`)) await disk.remove(`${path}-lock`);
-    if (keptBecause === undefined) await disk.remove(path);
     found.push({ path, keptBecause });
   }
   return found;
 }
 
-/** Whether `store` serves every row of the file, including its history. */
+/** Whether the file is at the same log entry as `store`, which serves every row of it. */
 async function holdsFile(
   store: Backend,
   path: string,
@@ -66,7 +69,8 @@ async function holdsFile(
 ): Promise<boolean> {
   // Opening a file for its keys reads all of it, and a file that stays is compared at each start.
   const mayHold = await closing(openStoreFileReadOnly(path, "structure"), async (other) => {
-    if (other.applied.index > store.applied.index) return false;
+    // An earlier state is a backup: the store has its rows only as history, until a compaction.
+    if (other.applied.index !== store.applied.index) return false;
     // A compaction deletes its rows some time after it has made them unreadable.
     if (!areEqual(other.get("meta", COMPACTED_AT), store.get("meta", COMPACTED_AT))) return false;
     for (const table of SMALL_TABLES) {

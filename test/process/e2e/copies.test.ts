@@ -92,7 +92,9 @@ test("member/snap/db: a copy of the store, as after cp -r → deleted; another s
   copyFileSync(join(root, "other/member/snap/db"), backup);
   const saved = readFileSync(backup);
   renameSync(backup, db);
-  assert.equal((await utl("defrag", `--data-dir=${root}/d`)).code, 0);
+  const defrag = await utl("defrag", `--data-dir=${root}/d`);
+  assert.equal(defrag.code, 0);
+  assert.match(defrag.output, /kept another store file.*db\.replaced/);
   await (await serve("d")).says(/moved aside.*db\.replaced/);
   assert.ok(readFileSync(`${db}.replaced`).equals(saved));
   assert.equal(statSync(db).nlink, 2);
