@@ -53,3 +53,14 @@ test("refusalOfPage: another site embeds a URL → refused, but a link is follow
   assert.ok(from("cross-site", "document"));
   assert.ok(from("none", "document"));
 });
+
+test("refusalOfPage: a URL to which browsers send no Sec-Fetch-Site → only links and own pages", () => {
+  const browser = { host: "10.0.0.1:2379", "accept-language": "en", "user-agent": "Mozilla/5.0" };
+  const embedded = { ...browser, referer: "http://x.example/page" };
+  assert.ok(!isServed(embedded));
+  assert.ok(!isServed(browser), "a page that hides its address");
+  assert.ok(isServed(embedded, { allowed: ["http://x.example"] }));
+  assert.ok(isServed({ ...embedded, "upgrade-insecure-requests": "1" }), "a link");
+  assert.ok(isServed({ ...browser, referer: "http://10.0.0.1:2379/keys" }));
+  assert.ok(isServed({ ...browser, "accept-language": "*", "user-agent": "Deno/2.5" }));
+});

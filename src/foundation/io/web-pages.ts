@@ -44,7 +44,14 @@ function unstatedOrigin({ method, headers, peer }: RequestHead): string | undefi
   // Sec-Fetch-Mode to a DNS name without TLS. etcd's client libraries and members send neither, and
   // Node's fetch sends both.
   const isBrowser = "accept-language" in headers && !("sec-fetch-mode" in headers);
-  return isBrowser && !peer.isTls ? `http://${headers["host"]}` : undefined;
+  if (!isBrowser || peer.isTls) return undefined;
+  // Without TLS, only localhost gets Sec-Fetch-Site, so an embedded URL is told from a link by
+  // other headers. Only its User-Agent, which a page cannot set here, tells Deno's fetch apart.
+  const isEmbedded =
+    headers["user-agent"]?.startsWith("Mozilla/") === true &&
+    !("upgrade-insecure-requests" in headers);
+  if (!isEmbedded) return `http://${headers["host"]}`;
+  return URL.parse(headers["referer"] ?? "")?.origin ?? "null";
 }
 
 /**
