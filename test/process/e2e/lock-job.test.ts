@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { after, before, type TestContext, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { unlessCode } from "#base";
 import { connect } from "#client";
 import { cleanEnv, holdfastCommand, type Server, start } from "../../support/harness/process.ts";
@@ -75,4 +76,28 @@ test("ctl lock: a normal exit → what the command left behind keeps running", a
   const { exited, pid } = await hold(t, CTL, "sleep 600 & echo $!; exit 3");
   assert.deepEqual(await exited, [3, null]);
   assert.equal(isRunning(pid), true);
+});
+
+test("ctl lock on a terminal: SIGINT from kill, and Ctrl-C → the job gets each once", async (t) => {
+  const { program, args } = holdfastCommand();
+  const job = `process.on("SIGINT", () => console.log("INT"));
+    process.on("SIGHUP", () => (console.log("HUP"), process.exit()));
+    console.log(String(process.ppid));
+    setTimeout(() => undefined, 10_000);`;
+  const words = [program, ...args, ...CTL, `--endpoints=${server.url}`, "--", process.execPath];
+  const line = `exec ${words.map((word) => `'${word}'`).join(" ")} -e '${job}'`;
+  const terminal = spawn("script", ["-qec", line, "/dev/null"], { env: cleanEnv() });
+  t.after(() => terminal.kill("SIGKILL"));
+  const lines = createInterface(terminal.stdout)[Symbol.asyncIterator]();
+  const next = async (): Promise<string> => String((await lines.next()).value).replace("^C", "");
+  const holder = Number(await next());
+  process.kill(holder, "SIGINT");
+  assert.equal(await next(), "INT");
+  terminal.stdin.write("\u0003");
+  assert.equal(await next(), "INT");
+  // A second SIGINT would follow within this time.
+  await delay(300);
+  process.kill(holder, "SIGHUP");
+  assert.equal(await next(), "HUP");
+  await once(terminal, "exit");
 });

@@ -1,7 +1,5 @@
 /** The job of `lock`: its command, and every process that descends from it. */
-import { closeSync, openSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { unlessCode } from "#base";
 import type { ChildEnd, CliIo } from "#cli";
 import {
   becomeSubreaper,
@@ -11,6 +9,7 @@ import {
   reapChild,
   signalEach,
 } from "#host/supervision";
+import { TerminalWitness } from "./terminal-witness.ts";
 
 /** The time between SIGTERM and SIGKILL. */
 const KILL_MS = 5_000;
@@ -31,13 +30,14 @@ export async function runJob(
   lost: AbortSignal,
 ): Promise<ChildEnd> {
   const cleanup = new DisposableStack();
+  const witness = cleanup.use(new TerminalWitness());
   let isInterrupted = false;
   const onSignal = (signal: NodeJS.Signals): void => {
     isInterrupted = true;
+    if (signal !== "SIGINT" && signal !== "SIGQUIT") return job.signal(signal);
     // A terminal sends these two to the job itself, and a second one often means "do not clean up".
-    const isFromTerminal = (signal === "SIGINT" || signal === "SIGQUIT") && hasTerminal();
-    if (isFromTerminal) job.processes();
-    else job.signal(signal);
+    job.processes();
+    void witness.hasGot(signal).then((isFromTerminal) => isFromTerminal || job.signal(signal));
   };
   cleanup.defer(io.onInterrupt(onSignal));
   for (const signal of io.ownsProcess === true ? OTHER_SIGNALS : []) {
@@ -45,7 +45,7 @@ export async function runJob(
     cleanup.defer(() => process.off(signal, onSignal));
   }
   // Start only now, so that no signal finds a job without a handler.
-  const job = cleanup.use(new Job(io, command, env));
+  const job = cleanup.use(new Job(io, command, env, witness.pids));
   const end = (): void => job.end();
   lost.addEventListener("abort", end);
   cleanup.defer(() => lost.removeEventListener("abort", end));
@@ -72,14 +72,20 @@ class Job {
   #isTerminated = false;
   #isEnding = false;
 
-  constructor(io: CliIo, command: readonly string[], env: Readonly<Record<string, string>>) {
+  constructor(
+    io: CliIo,
+    command: readonly string[],
+    env: Readonly<Record<string, string>>,
+    helpers: ReadonlySet<number>,
+  ) {
     const adopts = IS_LINUX && io.ownsProcess === true;
     const unrelated = adopts ? ownChildren() : [];
     if (adopts) becomeSubreaper();
     const { pid, ended } = io.start(command, env);
     this.ended = ended;
     this.#known = pid === undefined ? [] : [pid];
-    this.#children = () => (adopts ? ownChildren().filter((one) => !unrelated.includes(one)) : []);
+    this.#children = () =>
+      adopts ? ownChildren().filter((one) => !unrelated.includes(one) && !helpers.has(one)) : [];
     if (!adopts) {
       this.#every(SAMPLE_MS, () => this.processes());
       return;
@@ -127,10 +133,4 @@ class Job {
     const timer = setInterval(run, periodMs);
     this.#cleanup.defer(() => clearInterval(timer));
   }
-}
-
-function hasTerminal(): boolean {
-  const descriptor = unlessCode(["ENXIO", "ENOENT", "EACCES"], () => openSync("/dev/tty", "r"));
-  if (descriptor !== undefined) closeSync(descriptor);
-  return descriptor !== undefined;
 }
