@@ -313,3 +313,9 @@ test("config file: every key of a section names a flag", () => {
   };
   check({ ...NESTED, ...Object.fromEntries(FLAG_BY_NAME.keys().map((name) => [name, name])) });
 });
+
+test("config file: a 64-bit integer → all its digits", () => {
+  const max = "9223372036854775807";
+  const { settings } = read(`quota-backend-bytes: ${max}\ngrpc-keepalive-interval: ${max}`);
+  assert.deepEqual(settings, { "quota-backend-bytes": max, "grpc-keepalive-interval": `${max}ns` });
+});

@@ -204,12 +204,13 @@ function textOf(given: Value, flag: Flag): string | undefined {
   }
   if (!isScalar(given)) return undefined;
   const { value, text } = given;
-  if (flag.takesNanoseconds && Number.isInteger(value)) return `${Number(value)}ns`;
+  const isInteger = typeof value === "bigint" || Number.isInteger(value);
+  if (flag.takesNanoseconds && isInteger) return `${String(value)}ns`;
   // Use the text as written. YAML would turn a retention of 08 or 1e3 into a number, and the name
   // "no" into a boolean.
   if (flag.kind === "string" || flag.kind === "list") return text;
   if (typeof value === "boolean") return flag.kind === "bool" ? String(value) : text;
-  if (typeof value !== "number") return text;
-  if (flag.kind === "duration") return Number.isInteger(value) ? `${value}ns` : undefined;
+  if (typeof value !== "number" && typeof value !== "bigint") return text;
+  if (flag.kind === "duration") return isInteger ? `${value}ns` : undefined;
   return String(value);
 }

@@ -7,6 +7,7 @@ import { errorText } from "#base";
 import { ConfigError } from "./config-error.ts";
 
 export interface Scalar {
+  /** An integer is a bigint only if a number would round it. */
   readonly value: unknown;
   /** The scalar as a string. For a number or a boolean, as it was written. */
   readonly text: string;
@@ -49,6 +50,7 @@ export function parseMapping(
     // As in etcd: yes, no, on and off are booleans, and duplicate keys are allowed.
     version: "1.1",
     uniqueKeys: false,
+    intAsBigInt: true,
   });
   const at = (offset: number): string => {
     const { line, col } = lineCounter.linePos(offset);
@@ -72,7 +74,8 @@ export function parseMapping(
     Scalar: (_, node) => {
       const { value, source = "", range } = node;
       node.value = {
-        value,
+        value:
+          typeof value === "bigint" && Number.isSafeInteger(Number(value)) ? Number(value) : value,
         text: value instanceof Buffer ? value.toString() : source,
         place: at(range?.[0] ?? 0),
         isMergeKey: source === "<<" && (node.tag?.endsWith(":merge") ?? node.type === "PLAIN"),
