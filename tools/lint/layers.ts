@@ -35,7 +35,7 @@ const PROCESS = { usesNode: true, touchesWorld: true };
 export const MODULES: Readonly<Record<string, Module>> = {
   io: { uses: ["base"] },
   host: { uses: ["base", "io", "native", "thread"], ...PROCESS },
-  native: PROCESS,
+  native: { uses: ["base"], ...PROCESS },
   prometheus: { uses: ["base"] },
   scheduler: { uses: ["base", "io"] },
   schema: { uses: ["base"] },

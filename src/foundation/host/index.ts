@@ -38,6 +38,7 @@ export {
 } from "./files/member-directories.ts";
 export { isMountPoint } from "./files/mounts.ts";
 export { sha256OfFile } from "./files/hash-file.ts";
+export { withRealPaths } from "#native";
 export { asMemberUser, giveOwner, takeOverDirectory } from "./files/owner.ts";
 export { forEachEntry, pinDirectory } from "./files/pinned-directory.ts";
 export { IS_LINUX } from "#native";

@@ -55,3 +55,4 @@ export function signalCallback(handle: (signal: number) => void): bigint {
   const type = koffi.pointer(koffi.proto("void", ["void *", "int"]));
   return koffi.register((_handle: unknown, signal: number) => handle(signal), type) as bigint;
 }
+export { realPathOf, withRealPaths } from "./real-path.ts";

@@ -29,6 +29,7 @@ import {
   type DirectoryLock,
   explainFileError,
   hostDisk,
+  withRealPaths,
 } from "#host";
 import { askOverNetwork, type AskPeer, askPeers } from "./ask-peers.ts";
 import { compareHashes } from "./compare-hashes.ts";
@@ -343,7 +344,7 @@ function readPlaces(directories: readonly string[], flags: Flags): SurvivorPaths
 async function inspect(wanted: readonly SurvivorPaths[], io: DisasterIo): Promise<number> {
   const survivors: Survivor[] = [];
   for (const place of wanted)
-    survivors.push(await asMemberUser(place, () => inspectSurvivor(place)));
+    survivors.push(shownAt(place, await asMemberUser(place, inspectSurvivor)));
   for (const survivor of survivors) io.stdout(`${survivorText(survivor)}\n`);
   const unfinished = survivors.find(({ isUnfinished }) => isUnfinished);
   if (unfinished !== undefined) {
@@ -388,31 +389,30 @@ async function withLocks(
   io: DisasterIo,
   work: (wanted: readonly SurvivorPaths[], io: DisasterIo) => Promise<number>,
 ): Promise<number> {
-  const locks: DirectoryLock[] = [];
+  const locks: [SurvivorPaths, DirectoryLock][] = [];
   try {
-    for (const place of wanted) locks.push(await asMemberUser(place, () => takeLock(place)));
+    for (const place of wanted) locks.push([place, await asMemberUser(place, takeLock)]);
     return await work(wanted, io);
   } finally {
-    for (const lock of locks.toReversed()) await lock.release();
+    for (const [place, lock] of locks.toReversed()) await asMemberUser(place, () => lock.release());
   }
 }
 
 async function recoverOne(wanted: readonly SurvivorPaths[], io: DisasterIo): Promise<number> {
   for (const place of wanted) {
-    const paths = pathsOf(place.directory, place.walDirectory);
-    const finished = await asMemberUser(place, async () =>
-      (await finishInterrupted({ disk: hostDisk, paths })) === "recovery"
-        ? readRecovered(place)
-        : undefined,
-    );
+    const finished = await asMemberUser(place, async (at) => {
+      const paths = pathsOf(at.directory, at.walDirectory);
+      const kind = await finishInterrupted({ disk: hostDisk, paths });
+      return kind === "recovery" ? readRecovered(at) : undefined;
+    });
     if (finished === undefined) continue;
     io.stdout(`The interrupted recovery of ${place.directory} is now finished.\n\n`);
-    return printRecovered(finished, io);
+    return printRecovered(shownAt(place, finished), io);
   }
   const survivors: Survivor[] = [];
   for (const place of wanted) {
     io.stderr(`reading ${place.directory}\n`);
-    survivors.push(await asMemberUser(place, () => readSurvivor(place)));
+    survivors.push(shownAt(place, await asMemberUser(place, readSurvivor)));
   }
   const marked = survivors.find(isRecovered);
   if (marked !== undefined) {
@@ -424,10 +424,15 @@ async function recoverOne(wanted: readonly SurvivorPaths[], io: DisasterIo): Pro
   if (!chosen || !leftOut || verdict.refusals.length > 0) return refuse(survivors, verdict, io);
   io.stdout(`${survivorText(chosen)}\n${verdictText(verdict)}`);
   const onStep = progressPrinter(io);
-  const { recovered, text } = await asMemberUser(chosen, () =>
-    recoverByConsent(chosen, { ...leftOut, onStep }),
+  const { recovered, text } = await asMemberUser(chosen, (at) =>
+    recoverByConsent(at, { ...leftOut, onStep }),
   );
-  return printRecovered(recovered, io, text);
+  return printRecovered(shownAt(chosen, recovered), io, withRealPaths(text));
+}
+
+/** The survivor with the paths that the operator gave, in place of those that it was read by. */
+function shownAt<S extends Survivor>({ directory, walDirectory }: SurvivorPaths, survivor: S): S {
+  return { ...survivor, directory, walDirectory, faults: survivor.faults.map(withRealPaths) };
 }
 
 function refuse(

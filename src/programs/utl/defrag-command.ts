@@ -2,7 +2,7 @@
 import { isStoreDamage } from "#backend";
 import { CliError, type CliOutput, type Flags, switchFlag } from "#cli";
 import { keepOtherStore, linkStore, pruneOtherStores, recordFormat } from "#datadir";
-import { explainFileError, hostDisk } from "#host";
+import { explainFileError, hostDisk, withRealPaths } from "#host";
 import { lineWriter } from "./log-lines.ts";
 import { withStore } from "./offline.ts";
 import type { UtlCommand } from "./types.ts";
@@ -35,7 +35,7 @@ async function defragment(flags: Flags, io: CliOutput): Promise<void> {
   const dataDirectory = flags.text("data-dir");
   const compresses = flags.isGiven("value-compression") ? flags.on("value-compression") : undefined;
   const options = { dataDirectory, timeoutMs: flags.durationMs("timeout"), compresses };
-  const log = lineWriter(io);
+  const log = lineWriter({ ...io, stderr: (text) => io.stderr(withRealPaths(text)) });
   try {
     await withStore({ ...options, isReadOnly: false }, io, async (backend, paths) => {
       const before = backend.sizeBytes().total;

@@ -16,6 +16,7 @@ import {
   lockMemberDirectories,
   systemClock,
   systemTimers,
+  withRealPaths,
 } from "#host";
 import type { UtlCommand } from "./types.ts";
 import { DATA_DIR_FLAG } from "./values.ts";
@@ -37,14 +38,18 @@ export const exportToEtcd: UtlCommand = {
     if (!(await hostDisk.exists(member))) {
       throw new CliError(`data-dir "${dataDirectory}" has no member: no such directory`);
     }
-    const paths = pathsOf(dataDirectory, walDirectory);
-    await asMemberUser({ directory: dataDirectory, walDirectory }, async () => {
-      const lock = await lockMemberDirectories({ dataDirectory, walDirectory });
+    const output = {
+      stdout: (text: string) => io.stdout(withRealPaths(text)),
+      stderr: (text: string) => io.stderr(withRealPaths(text)),
+    };
+    await asMemberUser({ directory: dataDirectory, walDirectory }, async (at) => {
+      const paths = pathsOf(at.directory, at.walDirectory);
+      const lock = await lockMemberDirectories({ ...at, dataDirectory: at.directory });
       try {
-        await convert({ disk: hostDisk, paths }, io);
+        await convert({ disk: hostDisk, paths }, output);
       } finally {
-        giveOwner(member, member);
-        giveOwner(member, paths.wal);
+        giveOwner(paths.member, paths.member);
+        giveOwner(paths.member, paths.wal);
         await lock.release();
       }
     });

@@ -11,6 +11,7 @@ import {
   hostDisk,
   lockDirectory,
   systemClock,
+  withRealPaths,
 } from "#host";
 import { CliError, type CliOutput } from "#cli";
 import { sleep } from "#io";
@@ -38,8 +39,8 @@ type Work<T> = (backend: Backend, paths: DataDirectory) => Promise<T>;
  * directory, and DirectoryInUse if the lock is not released within the timeout.
  */
 export function withStore<T>(options: OfflineOptions, io: CliOutput, work: Work<T>): Promise<T> {
-  return asMemberUser({ directory: options.dataDirectory }, () =>
-    withLockedStore(options, io, work),
+  return asMemberUser({ directory: options.dataDirectory }, ({ directory }) =>
+    withLockedStore({ ...options, dataDirectory: directory }, io, work),
   );
 }
 
@@ -83,7 +84,8 @@ async function takeLock(
       if (!(error instanceof DirectoryInUse) || waitedMs >= timeoutMs) throw error;
       if (!isNoticePrinted && waitedMs >= NOTICE_AFTER_MS) {
         isNoticePrinted = true;
-        io.stderr(`waiting for the member to close and release its lock on "${dataDirectory}"\n`);
+        const shown = withRealPaths(dataDirectory);
+        io.stderr(`waiting for the member to close and release its lock on "${shown}"\n`);
       }
       await sleep(holdingTimers, POLL_MS);
     }

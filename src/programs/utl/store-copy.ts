@@ -54,8 +54,9 @@ export async function withStoreCopy<T>(
   use: (path: string) => Promise<T>,
 ): Promise<T> {
   // The backup may be given to the member's user, so it must hold only what that user can read.
-  const asUser = <R>(work: () => Promise<R>) => asMemberUser({ directory: dataDirectory }, work);
-  const { store } = await asUser(() => findDataDirectory(hostDisk, dataDirectory));
+  const asUser = <R>(work: (at: { directory: string }) => Promise<R>) =>
+    asMemberUser({ directory: dataDirectory }, work);
+  const { store } = await asUser(({ directory }) => findDataDirectory(hostDisk, directory));
   const openNewest = async (): Promise<FileHandle> =>
     open(storeFileOf(store, newestSequence(await readdir(store)) ?? 1));
   const parent = dirname(resolve(beside));

@@ -6,8 +6,8 @@
  * No other process needs the table, because whoever opens a store holds the directory's lock. The
  * threads of this process share one LMDB environment, and so one table.
  */
-import { existsSync, readFileSync, realpathSync } from "node:fs";
-import { bindNative, IS_LINUX, type NativeLibrary } from "#native";
+import { existsSync, readFileSync } from "node:fs";
+import { bindNative, IS_LINUX, type NativeLibrary, realPathOf } from "#native";
 import { BackendFailed } from "./errors.ts";
 
 const SIGNATURES = {
@@ -30,7 +30,7 @@ export function detachLockTable(storePath: string): void {
   if (!IS_LINUX) return;
   library ??= bindNative(SIGNATURES);
   if (library === undefined || !existsSync(MAPS)) return;
-  const name = ` ${realpathSync(`${storePath}-lock`)}`;
+  const name = ` ${realPathOf(`${storePath}-lock`)}`;
   const line = readFileSync(MAPS, "utf8")
     .split("\n")
     .find((one) => one.endsWith(name));

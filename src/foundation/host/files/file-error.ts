@@ -1,5 +1,5 @@
 /** Turns a file system error into one line for an operator: the path, the cause and the remedy. */
-import { accessSync, constants, existsSync, statfsSync, statSync } from "node:fs";
+import { accessSync, constants, statfsSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { humanBytes } from "#base";
 import { DiskTooFull } from "#io";
@@ -85,7 +85,7 @@ const VERBS: Readonly<Record<string, string>> = {
 
 function nearestExisting(path: string): string {
   let at = resolve(path);
-  while (!existsSync(at) && at !== dirname(at)) at = dirname(at);
+  while (!isVisible(at) && at !== dirname(at)) at = dirname(at);
   return at;
 }
 
@@ -116,5 +116,15 @@ function isFullyAccessible(path: string): boolean {
     // Only EACCES means that permission is missing. Other errors, such as a read-only mount, have
     // nothing to do with this path's permissions.
     return (error as NodeJS.ErrnoException).code !== "EACCES";
+  }
+}
+
+/** Unlike `existsSync`, this has the rights of the user that root has become. */
+function isVisible(path: string): boolean {
+  try {
+    return statSync(path, { throwIfNoEntry: false }) !== undefined;
+  } catch {
+    // The caller is explaining this very error.
+    return false;
   }
 }

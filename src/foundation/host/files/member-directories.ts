@@ -1,7 +1,8 @@
 /** Creates, checks and locks the directories that a member writes. */
-import { accessSync, constants, existsSync, readdirSync, realpathSync } from "node:fs";
+import { accessSync, constants, existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { DATA_NAMES } from "#io";
+import { realPathOf } from "#native";
 import { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
 import { hostDisk } from "./disk.ts";
 import { explainFileError } from "./file-error.ts";
@@ -51,7 +52,7 @@ export async function lockMemberDirectories(
     const wal = separateWal(directories);
     if (wal !== undefined && existsSync(wal)) {
       // If the WAL directory is inside another member's data directory, lock that data directory.
-      const other = enclosingDataDirectory(realpathSync(wal));
+      const other = enclosingDataDirectory(realPathOf(wal));
       const ownerModel = join(dataDirectory, DATA_NAMES.member);
       locks.push(
         await (other === undefined
@@ -110,6 +111,6 @@ function enclosingDataDirectory(path: string): string | undefined {
 /** Absolute, with symbolic links resolved as far as the path exists. */
 function canonical(path: string): string {
   const absolute = resolve(path);
-  if (existsSync(absolute)) return realpathSync(absolute);
+  if (existsSync(absolute)) return realPathOf(absolute);
   return join(canonical(dirname(absolute)), basename(absolute));
 }

@@ -2,16 +2,16 @@
  * Finds mount points. On Linux it reads the mount table. Elsewhere it compares device numbers,
  * which does not detect bind mounts.
  */
-import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { IS_LINUX } from "#native";
+import { IS_LINUX, realPathOf } from "#native";
 
 const TABLE = "/proc/self/mountinfo";
 
 /** The mount point of the file system that holds `path`, which must exist. */
 export function mountPointOf(path: string): string {
-  if (!IS_LINUX || !existsSync(TABLE)) return topOfDevice(realpathSync(path));
-  const real = `${realpathSync(path)}/`;
+  if (!IS_LINUX || !existsSync(TABLE)) return topOfDevice(realPathOf(path));
+  const real = `${realPathOf(path)}/`;
   let longest = "/";
   for (const line of readFileSync(TABLE, "utf8").split("\n")) {
     const point = (line.split(" ")[4] ?? "").replace(/\\([0-7]{3})/g, (_, octal: string) =>
@@ -30,5 +30,5 @@ function topOfDevice(path: string): string {
 }
 
 export function isMountPoint(path: string): boolean {
-  return existsSync(path) && mountPointOf(path) === realpathSync(path);
+  return existsSync(path) && mountPointOf(path) === realPathOf(path);
 }

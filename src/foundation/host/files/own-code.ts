@@ -16,7 +16,7 @@ export interface Owner {
 }
 
 /** Whether `path` is, or lies in, a directory of another user that `owner` cannot enter. */
-export function isOutOfReach(path: string, owner: Owner): boolean {
+function isOutOfReach(path: string, owner: Owner): boolean {
   for (let at = realpathSync(path); at !== dirname(at); at = dirname(at))
     if (isClosedTo(owner, at)) return true;
   return false;

@@ -3,12 +3,14 @@
  * create, and its user must not gain root's rights by replacing a file with a link.
  */
 import { chmodSync, chownSync, existsSync, lchownSync, lstatSync } from "node:fs";
-import { readdirSync, statSync } from "node:fs";
-import { basename, join } from "node:path";
+import { statSync } from "node:fs";
+import { basename, join, relative, resolve } from "node:path";
+import { unlessCode } from "#base";
 import { DATA_NAMES } from "#io";
+import { IS_LINUX, withRealPaths } from "#native";
 import { HostError } from "../system/host-error.ts";
 import { explainFileError } from "./file-error.ts";
-import { isOutOfReach, keepCodeInReach, type Owner } from "./own-code.ts";
+import { keepCodeInReach, type Owner } from "./own-code.ts";
 import { forEachEntry, pinDirectory } from "./pinned-directory.ts";
 
 export interface MemberPlace {
@@ -20,34 +22,77 @@ export interface MemberPlace {
 const PLANS = [DATA_NAMES.journal, DATA_NAMES.oldMove, DATA_NAMES.oldRecovery];
 
 /**
- * Runs `work` with the rights of the member's user, if this process is root. The whole process has
- * those rights meanwhile. It stays root only for a copy that this user cannot reach, such as one in
- * /root, and that leads nowhere else; `work` must therefore still call `giveOwner`. Rejects with
- * HostError if neither is possible.
+ * Runs `work` with the rights of the member's user, if this process is root. See `asUser`. Rejects
+ * with HostError if the files have several owners.
  */
-export async function asMemberUser<T>(place: MemberPlace, work: () => Promise<T>): Promise<T> {
+export async function asMemberUser<P extends MemberPlace, T>(
+  place: P,
+  work: (reached: P) => Promise<T>,
+): Promise<T> {
   const owner = process.geteuid?.() === 0 ? memberUserOf(place.directory) : undefined;
-  if (owner === undefined) return work();
-  if (isOutOfReach(place.directory, owner)) {
-    requireClosedCopy(place, owner);
-    return work();
-  }
+  return owner === undefined ? work(place) : asUser(owner, place, work);
+}
+
+/**
+ * Only for root. The whole process has the rights of `owner` while `work` runs, which must use the
+ * paths that it is given: they go through descriptors if that user cannot follow those of `place`,
+ * as for a container's volume. Pass text that may hold them through `withRealPaths`.
+ */
+export async function asUser<P extends MemberPlace, T>(
+  owner: Owner,
+  place: P,
+  work: (reached: P) => Promise<T>,
+): Promise<T> {
+  const reached = inReach(place, owner);
   const code = keepCodeInReach(owner);
-  const own = { groups: process.getgroups?.() ?? [], gid: process.getegid?.() ?? 0 };
-  process.setgroups?.([owner.gid]);
-  process.setegid?.(owner.gid);
-  process.seteuid?.(owner.uid);
+  const becomeRoot = become(owner);
   try {
-    return await work();
+    return await work(reached);
   } catch (error) {
     // The explanation names the user, so it must be made now.
-    throw explainFileError(error);
+    const explained = explainFileError(error);
+    explained.message = withRealPaths(explained.message);
+    throw explained;
   } finally {
+    becomeRoot();
+    code?.[Symbol.dispose]();
+  }
+}
+
+/** Returns the function that undoes it. */
+function become({ uid, gid }: Owner): () => void {
+  const own = { groups: process.getgroups?.() ?? [], gid: process.getegid?.() ?? 0 };
+  process.setgroups?.([gid]);
+  process.setegid?.(gid);
+  process.seteuid?.(uid);
+  return () => {
     process.seteuid?.(0);
     process.setegid?.(own.gid);
     process.setgroups?.(own.groups);
-    code?.[Symbol.dispose]();
-  }
+  };
+}
+
+/** The descriptors stay open until the command exits, since results and locks keep their paths. */
+function inReach<P extends MemberPlace>(place: P, owner: Owner): P {
+  const reach = (path: string): string => {
+    const becomeRoot = become(owner);
+    let isReached: boolean;
+    try {
+      isReached = unlessCode(["EACCES"], () => statSync(resolve(path))) !== undefined;
+    } finally {
+      becomeRoot();
+    }
+    // With the dot, the path is not taken for a link, and its parent can be synced.
+    return isReached || !IS_LINUX ? path : `${pinDirectory(`${path}/`).path}/.`;
+  };
+  const directory = reach(place.directory);
+  const wal = place.walDirectory;
+  if (wal === undefined) return { ...place, directory };
+  const inner = relative(place.directory, wal);
+  if (directory !== place.directory && !inner.startsWith(".."))
+    return { ...place, directory, walDirectory: `${directory}/${inner}` };
+  const isUsers = statSync(wal, { throwIfNoEntry: false })?.uid === owner.uid;
+  return { ...place, directory, walDirectory: isUsers ? reach(wal) : wal };
 }
 
 /** The user other than root who can replace the member's files, if there is one. */
@@ -69,33 +114,6 @@ function memberUserOf(directory: string): Owner | undefined {
   // A link of root's, to a member on another disk, says nothing about the member's user.
   const found = member.uid === 0 ? statSync(join(directory, DATA_NAMES.member)) : member;
   return found.uid === 0 ? undefined : found;
-}
-
-/** Throws unless `owner` cannot change the copy, and has left nothing in it that leads outside. */
-function requireClosedCopy({ directory, walDirectory }: MemberPlace, owner: Owner): void {
-  const refuse = (path: string, what: string): never => {
-    throw new HostError(
-      `${path} ${what}, so root cannot safely work on ${directory}; move the data to a place ` +
-        `that its owner, uid ${owner.uid}, can reach`,
-    );
-  };
-  const wals = walDirectory !== undefined && existsSync(walDirectory) ? [walDirectory] : [];
-  for (const wal of wals) if (!isOutOfReach(wal, owner)) refuse(wal, "is open to another user");
-  const visit = (parent: string, isMembers: boolean): void => {
-    for (const name of readdirSync(parent)) {
-      if (name === DATA_NAMES.lostAndFound) continue;
-      const path = join(parent, name);
-      const found = lstatSync(path);
-      if (found.isSymbolicLink()) refuse(path, "is a symbolic link");
-      if (isMembers && found.uid !== owner.uid) refuse(path, `belongs to uid ${found.uid}`);
-      if (found.uid !== 0 && PLANS.some((plan) => plan === name))
-        refuse(path, "is another user's unfinished operation");
-      if (found.isDirectory())
-        visit(path, isMembers || (parent === directory && name === DATA_NAMES.member));
-    }
-  };
-  visit(directory, false);
-  for (const wal of wals) visit(wal, true);
 }
 
 /**
