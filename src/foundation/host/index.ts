@@ -39,7 +39,8 @@ export {
 export { isMountPoint } from "./files/mounts.ts";
 export { sha256OfFile } from "./files/hash-file.ts";
 export { withRealPaths } from "#native";
-export { asMemberUser, giveOwner, takeOverDirectory } from "./files/owner.ts";
+export { buildDraft, removeDraft } from "./files/draft-directory.ts";
+export { asMemberUser, asUser, giveOwner } from "./files/owner.ts";
 export { forEachEntry, pinDirectory } from "./files/pinned-directory.ts";
 export { IS_LINUX } from "#native";
 export { freeYoungBuffers } from "./process/free-young-buffers.ts";

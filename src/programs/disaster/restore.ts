@@ -13,10 +13,9 @@ import { openStoreReadOnly } from "#backend";
 import { closing, humanBytes } from "#base";
 import type { CliOutput, Flags } from "#cli";
 import { entryAt, entryName, inspectStoredWrites, pathsOf } from "#datadir";
-import { hostDisk } from "#host";
+import { buildDraft, hostDisk, removeDraft } from "#host";
 import { restoreText } from "#recovery";
 import { type AgentReply, askAgent, type RestoreSite } from "./agent-socket.ts";
-import { buildDraft, removeDraft } from "./draft-directory.ts";
 import { RESERVE_BYTES } from "./recover.ts";
 import { confirm, type Dialog, UNCHANGED } from "./with-agent.ts";
 

@@ -37,12 +37,12 @@ export function restoreFile(
   member: NewMember,
   revisionBump: number,
 ): Promise<RestoredMember> {
-  return withRestoreTarget(member, (dataDirectory) =>
-    withPlainSnapshot(path, dataDirectory, async (snapshotPath) =>
+  return withRestoreTarget(member, (place) =>
+    withPlainSnapshot(path, place.dataDirectory, async (snapshotPath) =>
       restoreSnapshot({
         ...SYSTEM,
         ...member,
-        dataDirectory,
+        ...place,
         clusterToken: member.clusterToken ?? (await tokenOf(snapshotPath)),
         snapshotPath,
         permit: permitToBeginAlone,
@@ -58,13 +58,13 @@ export function restoreLocation(
   member: NewMember,
   progress: Pick<RestoreBackupsOptions, "revisionBump" | "onPlan" | "onState" | "onLeftOut">,
 ): Promise<RestoredMember> {
-  return withRestoreTarget(member, (dataDirectory) =>
+  return withRestoreTarget(member, (place) =>
     withLocation(location, { disk: hostDisk, ...access }, (opened) =>
       restoreBackups({
         ...SYSTEM,
         ...member,
         ...progress,
-        dataDirectory,
+        ...place,
         clusterToken: member.clusterToken ?? TOKEN_DEFAULT,
         location: opened,
         target,

@@ -2,8 +2,7 @@
  * For commands that root runs on the files of a service. The service must be able to open what they
  * create, and its user must not gain root's rights by replacing a file with a link.
  */
-import { chmodSync, chownSync, existsSync, lchownSync, lstatSync } from "node:fs";
-import { statSync } from "node:fs";
+import { existsSync, lchownSync, lstatSync, statSync } from "node:fs";
 import { basename, join, relative, resolve } from "node:path";
 import { unlessCode } from "#base";
 import { DATA_NAMES } from "#io";
@@ -114,26 +113,6 @@ function memberUserOf(directory: string): Owner | undefined {
   // A link of root's, to a member on another disk, says nothing about the member's user.
   const found = member.uid === 0 ? statSync(join(directory, DATA_NAMES.member)) : member;
   return found.uid === 0 ? undefined : found;
-}
-
-/**
- * Makes a directory root's alone until the result is disposed of, so that its owner cannot swap the
- * files that root creates in it. `path` leads to it even if it is renamed. Only for root.
- */
-export function takeOverDirectory(directory: string): Disposable & { readonly path: string } {
-  const pinned = pinDirectory(`${directory}/`);
-  const { uid, gid, mode } = statSync(pinned.path);
-  chownSync(pinned.path, 0, gid);
-  chmodSync(pinned.path, mode & 0o7700);
-  return {
-    // A restore syncs the parent of its directory, which /proc would refuse.
-    path: `${pinned.path}/.`,
-    [Symbol.dispose]: () => {
-      if (uid !== 0) chownSync(pinned.path, uid, gid);
-      chmodSync(pinned.path, mode);
-      pinned.close();
-    },
-  };
 }
 
 /**

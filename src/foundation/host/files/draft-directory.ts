@@ -9,7 +9,9 @@
 import { lstatSync, mkdirSync, readdirSync } from "node:fs";
 import { rmdirSync, rmSync, statSync, unlinkSync } from "node:fs";
 import { closing, codeOf } from "#base";
-import { forEachEntry, giveOwner, IS_LINUX, pinDirectory } from "#host";
+import { IS_LINUX } from "#native";
+import { giveOwner } from "./owner.ts";
+import { forEachEntry, pinDirectory } from "./pinned-directory.ts";
 
 const IS_ROOT_ON_LINUX = IS_LINUX && process.geteuid?.() === 0;
 
