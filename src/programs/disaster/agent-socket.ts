@@ -4,18 +4,20 @@
  * whoever can open it could also recover the files directly.
  */
 import { randomInt } from "node:crypto";
-import { chmodSync, existsSync, rmSync } from "node:fs";
+import { chmodSync, closeSync, constants, existsSync, fstatSync, openSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { connect, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { entryName } from "#datadir";
 import { errorText } from "#base";
-import { withSocketPath } from "#host";
+import { IS_LINUX, withSocketPath } from "#host";
 import type { BackupSide, DisasterCheck, DisasterPlan, Hosts } from "#recovery";
 
 /** The agent's default --data-dir. */
 export const AGENT_DATA_DIRECTORY = "/var/lib/holdfast";
 
+/** Linux's flag for a descriptor that only names a file. */
+const O_PATH = 0o10000000;
 const SOCKET = entryName("agentSocket");
 const BUSY: DisasterCheck = { text: "", refusal: "a recovery is already running" };
 const OUTDATED: DisasterCheck = {
@@ -122,12 +124,27 @@ export async function askAgent(
   request: "check" | "restore" | `recover ${string}`,
 ): Promise<AgentReply | undefined> {
   if (!existsSync(`${directory}/${SOCKET}`)) return undefined;
-  const socket = await withSocketPath(directory, SOCKET, dial);
+  const isRoot = IS_LINUX && process.geteuid?.() === 0;
+  const socket = await (isRoot
+    ? dialUnlessLink(`${directory}/${SOCKET}`)
+    : withSocketPath(directory, SOCKET, dial));
   if (socket === undefined) return undefined;
   socket.write(`${request}\n`);
   const reply = await text(socket);
   if (reply === "") throw new Error("the host stopped before it answered; start it and try again");
   return JSON.parse(reply) as AgentReply;
+}
+
+/** The directory's owner must not make root connect to a socket that is closed to that user. */
+async function dialUnlessLink(path: string): Promise<Socket | undefined> {
+  const descriptor = openSync(path, O_PATH | constants.O_NOFOLLOW);
+  try {
+    const found = fstatSync(descriptor);
+    if (found.isSymbolicLink() || found.nlink > 1) throw new Error(`${path} is a link; remove it`);
+    return await dial(`/proc/self/fd/${descriptor}`);
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
 function dial(path: string): Promise<Socket | undefined> {

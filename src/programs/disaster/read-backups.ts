@@ -10,7 +10,8 @@ import {
 } from "#backup";
 import { errorText } from "#base";
 import type { CliOutput } from "#cli";
-import { hostDisk, systemTimers } from "#host";
+import { asMemberUser, hostDisk, systemTimers } from "#host";
+import { isS3Url } from "#s3/location";
 import type { SurvivorPaths } from "./survivor.ts";
 
 const READ_MS_MAX = 30_000;
@@ -33,14 +34,17 @@ export async function readBackups(
   const errors: string[] = [];
   const tried = new Set<string>();
   for (const { directory } of places) {
-    const noted = await readNotedLocation(hostDisk, directory).catch(
-      (error: unknown) => void errors.push(errorText(error)),
-    );
+    const noted = await asMemberUser({ directory }, (at) =>
+      readNotedLocation(hostDisk, at.directory),
+    ).catch((error: unknown) => void errors.push(errorText(error)));
     const location = env["ETCD_BACKUP_LOCATION"] || noted?.location;
     if (location === undefined || tried.has(location)) continue;
     tried.add(location);
     try {
-      const found = await readLocation({ allowsInstanceMetadata: false, ...noted, location }, env);
+      const read = () => readLocation({ allowsInstanceMetadata: false, ...noted, location }, env);
+      // The member's user chose a noted path, and must not choose what root reads.
+      const isUsers = !env["ETCD_BACKUP_LOCATION"] && !isS3Url(location);
+      const found = await (isUsers ? asMemberUser({ directory }, read) : read());
       timelines.push(...found.map((one) => ({ ...one, location })));
     } catch (error) {
       errors.push(errorText(error));

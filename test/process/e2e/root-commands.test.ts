@@ -1,11 +1,16 @@
 /** No command that root runs on a service's data directory lends root's rights to that user. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { chmodSync, chownSync, linkSync, mkdirSync, readdirSync, renameSync } from "node:fs";
-import { statSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { describe, type TestContext, test } from "node:test";
-import { giveOwner } from "#host";
+import { noteLocation } from "#backup";
+import { asMemberUser, giveOwner, hostDisk } from "#host";
+import { askAgent } from "../../../src/programs/disaster/agent-socket.ts";
 import { DISASTER } from "../../../src/programs/disaster/command.ts";
+import { readBackups } from "../../../src/programs/disaster/read-backups.ts";
 import { runUtl, UTL } from "../../../src/programs/utl/registry.ts";
 import { withRestoreTarget } from "../../../src/programs/utl/restore-target.ts";
 import { makeMember, temporary } from "../../support/fixtures/disaster.ts";
@@ -26,7 +31,7 @@ const COMMANDS: Readonly<Record<string, string | ((data: string) => string[])>> 
   "disaster recover": (data) => [data, "--yes"],
   "ctl defrag": (data) => ["--data-dir", data],
   "ctl backup": (data) => ["--data-dir", data, "--backup-dir", `${data}-backup`],
-  "utl snapshot restore": "locks the user out, as a test below shows",
+  "utl snapshot restore": "builds a draft that the user cannot reach, as a test below shows",
   "disaster restore": "builds a draft that the user cannot reach; see its restore.test.ts",
   "utl snapshot status": ONLY_READS,
   "utl dump": ONLY_READS,
@@ -114,22 +119,31 @@ describe("root's commands", { skip: process.getuid?.() !== 0 || namespacesMissin
     });
   }
 
-  test("asMemberUser: a copy that its user cannot reach → refused if it leads elsewhere", async (t) => {
-    for (const [plant, refusal] of [
-      [linkToRootsStore, /store is a symbolic link/],
-      [(_, data) => chownSync(`${data}/member/format`, 0, 0), /format belongs to uid 0/],
-      [
-        (_, data) => {
-          writeFileSync(`${data}/conversion.json`, "");
-          chownSync(`${data}/conversion.json`, USER, 0);
-        },
-        /another user's unfinished operation/,
-      ],
-    ] satisfies [(root: string, data: string) => unknown, RegExp][]) {
-      const { root, data } = await serviceData(t, 0o700);
-      plant(root, data);
-      assert.match(await defragError(data), refusal);
-    }
+  test("asMemberUser: a directory that its user cannot reach by its path → still not as root", async (t) => {
+    const { root, data } = await serviceData(t, 0o700);
+    const asUser = await asMemberUser({ directory: data }, async ({ directory }) => [
+      process.geteuid?.(),
+      existsSync(`${directory}/member/format`),
+    ]);
+    assert.deepEqual(asUser, [USER, true]);
+    const stateOf = linkToRootsStore(root, data);
+    const before = stateOf();
+    const said = await defragError(data);
+    assert.ok(said.includes(`${data}/member/store`) && !said.includes("/proc/"), said);
+    assert.deepEqual(stateOf(), before);
+  });
+
+  test("asMemberUser: member/ is missing → as the owner of the directory, or of its journal", async (t) => {
+    const { data } = await serviceData(t);
+    renameSync(`${data}/member`, `${data}/aside`);
+    const user = () => asMemberUser({ directory: data }, async () => process.geteuid?.());
+    assert.equal(await user(), USER);
+    chownSync(data, 0, 0);
+    chmodSync(data, 0o755);
+    assert.equal(await user(), 0);
+    writeFileSync(`${data}/conversion.json`, "");
+    chownSync(`${data}/conversion.json`, USER, 0);
+    assert.equal(await user(), USER);
   });
 
   test("asMemberUser: the directory and its member have different owners → not as root", async (t) => {
@@ -145,23 +159,40 @@ describe("root's commands", { skip: process.getuid?.() !== 0 || namespacesMissin
     }
   });
 
-  test("snapshot restore: the user is locked out meanwhile, and a link for its lock is refused", async (t) => {
+  test("snapshot restore: the directories stay the user's throughout, and root follows no link", async (t) => {
     const root = temporary(t);
-    const dataDirectory = `${root}/data`;
-    mkdirSync(dataDirectory, 0o750);
-    chownSync(dataDirectory, USER, 54_321);
-    const access = (): number[] => [
-      statSync(dataDirectory).uid,
-      statSync(dataDirectory).mode & 0o777,
-    ];
-    const target = { dataDirectory, walDirectory: undefined };
-    assert.deepEqual(await withRestoreTarget(target, async () => access()), [0, 0o700]);
-    assert.deepEqual(access(), [USER, 0o750]);
-    symlinkSync(root, `${dataDirectory}/lock`);
-    await assert.rejects(
-      withRestoreTarget(target, async () => access()),
-      /is or holds a link/,
-    );
+    const [home, secret] = [`${root}/home`, `${root}/secret`];
+    const target = { dataDirectory: `${home}/data`, walDirectory: `${home}/wal` };
+    for (const path of [home, secret]) mkdirSync(path, 0o700);
+    chownSync(home, USER, 54_321);
+    const restoring = withRestoreTarget(target, async ({ dataDirectory, walDirectory }) => {
+      // This is what a kill would leave.
+      for (const path of Object.values(target)) assert.equal(statSync(path).uid, USER);
+      assert.ok(existsSync(`${target.dataDirectory}/restore.unfinished`));
+      renameSync(target.walDirectory, `${home}/aside`);
+      symlinkSync(secret, target.walDirectory);
+      const wal = walDirectory ?? `${dataDirectory}/member/wal`;
+      mkdirSync(wal, { recursive: true });
+      writeFileSync(`${wal}/0.wal`, "");
+    });
+    await assert.rejects(restoring, /EACCES|permission denied/i);
+    assert.deepEqual(readdirSync(secret), []);
+  });
+
+  test("disaster: agent.sock or the backup location leads to root's files → not followed", async (t) => {
+    const { root, data } = await serviceData(t);
+    const secret = `${root}/secret`;
+    mkdirSync(secret, 0o700);
+    const server = createServer((socket) => socket.resume().end("{}"));
+    t.after(() => server.close());
+    await once(server.listen(`${secret}/socket`), "listening");
+    symlinkSync(`${secret}/socket`, `${data}/agent.sock`);
+    await assert.rejects(askAgent(data, "check"), /agent\.sock is a link/);
+
+    await noteLocation(hostDisk, data, { location: secret, allowsInstanceMetadata: false });
+    execFileSync("chown", ["-hR", `${USER}`, data]);
+    const { errors } = await readBackups([{ directory: data, walDirectory: undefined }]);
+    assert.match(errors.join(), /EACCES|permission denied/i);
   });
 
   test("giveOwner: a hard link to a file elsewhere → that file keeps its owner", (t) => {
