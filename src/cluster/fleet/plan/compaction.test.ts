@@ -51,7 +51,7 @@ test("recordCompaction: one voter after a recovery → its flags do not speak fo
 test("recordCompaction: a retention alone → never replaces another mode with periodic", () => {
   assert.deepEqual(change(SPACE, "rrr"), { mode: "space", periodMs: HOURLY.periodMs });
   assert.deepEqual(change(OFF, "rrr"), HOURLY);
-  assert.equal(change(UNKNOWN, "rrr"), undefined);
+  assert.deepEqual(change(UNKNOWN, "rrr"), HOURLY);
   assert.equal(change({ mode: "revision", revisions: 9 }, "rrr"), undefined);
 });
 

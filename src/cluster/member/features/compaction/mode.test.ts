@@ -11,7 +11,7 @@ test("inheritedMode: each kind of flags and of evidence → never a switch by ac
   const rows = [
     [undefined, "space unknown off"],
     [{ retention: { mode: "space", periodMs: HOUR_MS }, namesMode: true }, "space unknown off"],
-    [{ retention: hourly, namesMode: false }, "space unknown periodic"],
+    [{ retention: hourly, namesMode: false }, "space space periodic"],
     [{ retention: hourly, namesMode: true }, "periodic periodic periodic"],
     [{ retention: { mode: "off" }, namesMode: true }, "off off off"],
   ] as const;

@@ -38,7 +38,7 @@ export function requestedMode(
 ): Retention | undefined {
   if (namesMode || retention.mode !== "periodic") return retention;
   if (current.mode === "space") return { mode: "space", periodMs: retention.periodMs };
-  return current.mode === "off" || current.mode === "periodic" ? retention : undefined;
+  return current.mode === "revision" ? undefined : retention;
 }
 
 /** The mode until the fleet has recorded one: that with which the member ran before. */
@@ -49,6 +49,8 @@ export function inheritedMode(
   const before = BEFORE[evidence];
   // In this mode followers compact too, so one new host's flag would delete the cluster's history.
   if (request?.retention.mode === "space" && evidence !== "current") return before;
+  // If the member may have run in that mode, a retention alone takes the mode that keeps more.
+  if (request && before.mode === "unknown") return requestedMode(request, BEFORE.current) ?? before;
   return (request && requestedMode(request, before)) ?? before;
 }
 
