@@ -5,6 +5,7 @@
 import { assert, errorText, toError } from "#base";
 import { errors } from "#errors";
 import type { Timer } from "#io";
+import { DEFAULT_MODE } from "#member";
 import { type StoredWrites, type Permit, permitWithoutData } from "#lineage";
 import {
   areInStep,
@@ -524,7 +525,7 @@ export class Agent {
     // A new cluster compacts for space, unless this host's flags choose one of etcd's modes.
     const isNew = start.kind === "bootstrap" && !hosted.member.fleet.beganWithRestore();
     if (isNew && (settings.compactionRequest?.retention.mode ?? "space") === "space")
-      hosted.member.compaction.inheritSpace();
+      hosted.member.compaction.inherit(DEFAULT_MODE);
     const local = new LocalMember(hosted.member);
     const view = () => {
       const { input } = this.overview();

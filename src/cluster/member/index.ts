@@ -29,6 +29,7 @@ export {
   COMPACTION_MODE,
   COMPACTION_REQUEST,
   type CompactionMode,
+  DEFAULT_MODE,
   modeText,
   recordedMode,
   requestedMode,

@@ -32,6 +32,7 @@ import { HostReporter, type RoleState } from "./host-reporter.ts";
 import { refusalOfRelayed } from "./relayed-clients.ts";
 import { SharedRevocations } from "./revocations.ts";
 import { TokenKey } from "./token-key.ts";
+import { retentionOfVoters } from "./voters-compaction.ts";
 
 const REQUEST_TIMEOUT_MS = 5_000;
 /** How long shutdown waits for the certificate revocations to be saved. */
@@ -130,6 +131,7 @@ class MemberHealth {
   readonly #options: MemberHealthOptions;
   readonly #tokenKey: TokenKey;
   readonly #backups: BackupDirectory;
+  readonly #exchange: Exchange;
   #wasLost = false;
 
   constructor(options: MemberHealthOptions) {
@@ -150,6 +152,7 @@ class MemberHealth {
     const clusterId = (): string => formatId(member.clusterId);
     const role = (): Promise<RoleState> => this.#roleState(state);
     this.reporter = new HostReporter({ host, place, revocations, clusterId, role });
+    this.#exchange = openExchange(options, revocations, REQUEST_TIMEOUT_MS);
     this.collector = new Collector({
       id: formatId(member.id),
       own: () => this.reporter.report(),
@@ -169,7 +172,7 @@ class MemberHealth {
           memberId: formatId(row.memberId),
           alarm: alarmName(row.alarm),
         })),
-      exchange: openExchange(options, revocations, REQUEST_TIMEOUT_MS),
+      exchange: this.#exchange,
       onRound: (clusterReport) => this.#onRound(clusterReport),
       clock: systemClock,
       timers,
@@ -204,15 +207,25 @@ class MemberHealth {
     };
   }
 
+  #inheritCompaction({ members }: ClusterReport): void {
+    const { id, compaction } = this.#options.member;
+    const voters = members.filter(({ isLearner }) => !isLearner);
+    const others = voters.filter((voter) => voter.id !== formatId(id));
+    const retention = retentionOfVoters(
+      others.map(
+        ({ report, peerUrls }) => report && this.#exchange.lastReportOf(peerUrls)?.settings,
+      ),
+      { ...compaction, isVoter: others.length < voters.length },
+    );
+    if (retention !== undefined) compaction.inherit(retention);
+  }
+
   #onRound(clusterReport: ClusterReport): void {
     const { member, standbys, revocations, onFatal } = this.#options;
     this.clusterFindings = assess(clusterReport).findings;
     revocations.endRound(member.leader !== 0n);
     revocations.setHosts([...clusterReport.members, ...standbys()].map(({ peerUrls }) => peerUrls));
-    // In a rolling upgrade, only the health reports of the earlier release show its mode.
-    const voters = clusterReport.members.filter(({ isLearner }) => !isLearner);
-    const forSpace = voters.filter(({ report }) => report?.member?.status?.compactsForSpace);
-    if (forSpace.length > voters.length / 2) member.compaction.inheritSpace();
+    this.#inheritCompaction(clusterReport);
     const self = formatId(member.id);
     // If this member has lost its data files, exit, but only if another member is leader. Wait one
     // polling round first, to give the other members time to notice if they lost their files too.

@@ -8,7 +8,14 @@ import type { Retention } from "../../core/common/settings.ts";
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import { AutoCompactor } from "./auto-compactor.ts";
-import { type CompactionMode, inheritedMode, modeText, recordedMode, retentionIn } from "./mode.ts";
+import {
+  type CompactionMode,
+  inheritedMode,
+  likelyModes,
+  modeText,
+  recordedMode,
+  retentionIn,
+} from "./mode.ts";
 import { RevisionAges, spaceEvidenceIn } from "./revision-ages.ts";
 import { diskLimitOf, SpaceCompactor, type SpaceFacts } from "./space-compactor.ts";
 
@@ -21,19 +28,22 @@ const BESIDE_ETCD_SHARE = 0.5;
 export interface Compaction {
   /** The mode in effect. */
   readonly mode: CompactionMode;
-  /** Makes `space` the mode of a member under an agent, until the fleet has recorded one. */
-  inheritSpace(): void;
+  /** The modes that the member may have run with before this start. */
+  readonly candidates: readonly Retention[];
+  /** Makes this the mode of a member under an agent, until the fleet has recorded one. */
+  inherit(retention: Retention): void;
 }
 
 export function openCompaction(core: Core): Feature<Compaction> {
   const { state, settings, owner, logger } = core;
   const isFleet = owner.place?.isFleet === true;
-  let evidence = spaceEvidenceIn(state.current.backend, state.current.store.currentRevision);
+  let inherited: Retention | undefined;
+  const evidence = spaceEvidenceIn(state.current.backend, state.current.store.currentRevision);
   const rowNow = (): string | undefined => state.current.machine.stored.fleet.text;
   let row = rowNow();
   const modeNow = (): CompactionMode =>
     isFleet
-      ? (recordedMode(row) ?? inheritedMode(settings.compactionRequest, evidence))
+      ? (recordedMode(row) ?? inheritedMode(settings.compactionRequest, evidence, inherited))
       : settings.retention;
   let mode = modeNow();
   let compactor = compactorFor(core, mode);
@@ -52,8 +62,9 @@ export function openCompaction(core: Core): Feature<Compaction> {
       get mode() {
         return mode;
       },
-      inheritSpace: () => {
-        evidence = "current";
+      candidates: likelyModes(settings.compactionRequest),
+      inherit: (retention) => {
+        inherited = retention;
         review();
       },
     },

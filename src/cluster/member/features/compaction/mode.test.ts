@@ -9,7 +9,7 @@ const HOUR_MS = 3_600_000;
 test("inheritedMode: each kind of flags and of evidence → never a switch by accident", () => {
   const hourly = { mode: "periodic", periodMs: HOUR_MS } as const;
   const rows = [
-    [undefined, "space unknown off"],
+    [undefined, "unknown unknown off"],
     [{ retention: { mode: "space", periodMs: HOUR_MS }, namesMode: true }, "space unknown off"],
     [{ retention: hourly, namesMode: false }, "space space periodic"],
     [{ retention: hourly, namesMode: true }, "periodic periodic periodic"],
@@ -32,5 +32,15 @@ test("spaceEvidenceIn: writes after the member last ran in space mode → outdat
   assert.deepEqual(
     [17, 18, 7].map((revision) => spaceEvidenceIn(rows, revision)),
     ["current", "outdated", "outdated"],
+  );
+});
+
+test("inheritedMode: the voters show their mode → that mode, with their retention", () => {
+  const daily = { mode: "space", periodMs: 24 * HOUR_MS } as const;
+  assert.deepEqual(inheritedMode(undefined, "outdated", daily), daily);
+  const hourly = { mode: "periodic", periodMs: HOUR_MS } as const;
+  assert.deepEqual(
+    inheritedMode({ retention: hourly, namesMode: false }, "outdated", hourly),
+    hourly,
   );
 });

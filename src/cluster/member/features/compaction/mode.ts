@@ -19,7 +19,10 @@ export const COMPACTION_MODE = union(RETENTION, object({ mode: literal("unknown"
 
 export const COMPACTION_REQUEST = object({ retention: RETENTION, namesMode: boolean });
 
-/** What the member's store, or the other voters, show about compaction for space. */
+/** The mode of a new fleet. */
+export const DEFAULT_MODE: Retention = { mode: "space", periodMs: SPACE_RETENTION_MS };
+
+/** What the member's store shows about compaction for space. */
 export type SpaceEvidence = "current" | "outdated" | "none";
 
 /** The mode in the fleet record's row, if it has one. */
@@ -41,24 +44,29 @@ export function requestedMode(
   return current.mode === "revision" ? undefined : retention;
 }
 
-/** The mode until the fleet has recorded one: that with which the member ran before. */
+/**
+ * The mode until the fleet has recorded one: that with which the member ran before. `ofVoters` is
+ * the mode that the other voters run with. The member's store does not show the retention.
+ */
 export function inheritedMode(
   request: CompactionRequest | undefined,
   evidence: SpaceEvidence,
+  ofVoters?: Retention,
 ): CompactionMode {
-  const before = BEFORE[evidence];
+  const before = ofVoters ?? { mode: evidence === "none" ? "off" : "unknown" };
+  if (request === undefined) return before;
   // In this mode followers compact too, so one new host's flag would delete the cluster's history.
-  if (request?.retention.mode === "space" && evidence !== "current") return before;
+  if (request.retention.mode === "space" && evidence !== "current" && before.mode !== "space")
+    return before;
   // If the member may have run in that mode, a retention alone takes the mode that keeps more.
-  if (request && before.mode === "unknown") return requestedMode(request, BEFORE.current) ?? before;
-  return (request && requestedMode(request, before)) ?? before;
+  return requestedMode(request, before.mode === "unknown" ? DEFAULT_MODE : before) ?? before;
 }
 
-const BEFORE: Readonly<Record<SpaceEvidence, CompactionMode>> = {
-  current: { mode: "space", periodMs: SPACE_RETENTION_MS },
-  outdated: { mode: "unknown" },
-  none: { mode: "off" },
-};
+/** The modes that a member may have run with. Other voters show only a hash of theirs. */
+export function likelyModes(request: CompactionRequest | undefined): Retention[] {
+  const asked = request && [request.retention, requestedMode(request, DEFAULT_MODE)];
+  return [DEFAULT_MODE, ...(asked ?? []).filter((mode) => mode !== undefined)];
+}
 
 export function retentionIn(mode: CompactionMode): Retention {
   return mode.mode === "unknown" ? { mode: "off" } : mode;
