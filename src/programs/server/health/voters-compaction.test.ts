@@ -19,3 +19,12 @@ test("retentionOfVoters: most voters compact for space → only with the retenti
   assert.equal(shown([DAILY, DAILY]), undefined);
   assert.equal(shown([SPACE, OFF]), undefined);
 });
+
+test("retentionOfVoters: two voters, or one of three down → the member's own store decides", () => {
+  for (const others of [[SPACE], [SPACE, undefined]]) {
+    assert.deepEqual(shown(others), SPACE);
+    assert.equal(shown(others, false), undefined);
+  }
+  assert.equal(shown([]), undefined);
+  assert.equal(shown([SPACE, undefined, undefined, undefined]), undefined);
+});

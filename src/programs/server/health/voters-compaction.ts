@@ -4,6 +4,7 @@ import { fingerprint } from "./fingerprints.ts";
 
 interface Own {
   readonly isVoter: boolean;
+  readonly hasCompactedForSpace: boolean;
   readonly candidates: readonly Retention[];
 }
 
@@ -21,6 +22,9 @@ export function retentionOfVoters(
     // A member that does not know its mode shows this one too.
     if (candidate.mode === "off") return false;
     const agreeing = shown.filter((one) => one === fingerprint(candidate)).length;
-    return agreeing > half;
+    // The member counts too, if its store agrees and no voter contradicts it.
+    const fitsStore = candidate.mode !== "space" || own.hasCompactedForSpace;
+    const counts = own.isVoter && fitsStore && agreeing > 0 && agreeing === shown.length;
+    return agreeing + Number(counts) > half;
   });
 }

@@ -30,6 +30,8 @@ export interface Compaction {
   readonly mode: CompactionMode;
   /** The modes that the member may have run with before this start. */
   readonly candidates: readonly Retention[];
+  /** Whether the member did so at any time before this start. */
+  readonly hasCompactedForSpace: boolean;
   /** Makes this the mode of a member under an agent, until the fleet has recorded one. */
   inherit(retention: Retention): void;
 }
@@ -63,6 +65,7 @@ export function openCompaction(core: Core): Feature<Compaction> {
         return mode;
       },
       candidates: likelyModes(settings.compactionRequest),
+      hasCompactedForSpace: evidence !== "none",
       inherit: (retention) => {
         inherited = retention;
         review();
