@@ -112,6 +112,7 @@ export class LocalMember {
       keptMinorVersion: fleet.keptMinorVersion,
       ...fleet.fitness(),
       compaction: this.#member.compaction.mode,
+      distrustsCompaction: this.#member.compaction.distrustsRecord,
       record,
     };
   }

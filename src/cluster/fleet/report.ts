@@ -20,6 +20,8 @@ const MEMBER_REPORT = object({
   diskFault: object({ kind: string, forMs: count }).optional(),
   /** The mode of automatic compaction that is in effect. */
   compaction: COMPACTION_MODE.optional(),
+  /** Whether the member has run without following the recorded mode, and does not trust it. */
+  distrustsCompaction: boolean.optional(),
   /** The member's copy of the fleet record. Undefined until the cluster has an incarnation ID. */
   record: FLEET_RECORD.optional(),
 });

@@ -37,13 +37,16 @@ test("fleet: a new fleet compacts for space, and still does without flags and af
   await logs(host, "starting auto compaction");
 });
 
-test("findings: a member that compacted for space only in the past gets an agent → compaction-unknown", async (t) => {
+test("findings: a fleet that compacted for space ran without agents and without compaction → compaction-unknown", async (t) => {
   const fleet = await Fleet.create(t, 1, ALONE);
   const host = fleet.host(1);
   const { program, args } = holdfastCommand();
   const operator = new Operator([{ address: host.clientUrl }]);
   const command = [program, ...args, `--initial-cluster=h1=${host.peerUrl}`];
-  await restart(host, { command, flags: ["--auto-compaction-mode=space"] });
+  await restart(host);
+  await fleet.settled(1);
+  await restart(host, { flags: ["--auto-compaction-retention=1h"] });
+  await logs(host, "set automatic compaction to space, with a retention of 3600s");
   await restart(host, { command });
   await operator.ctl("put k v");
   await restart(host);

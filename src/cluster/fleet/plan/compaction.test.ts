@@ -71,3 +71,15 @@ test("compactionFindings: hosts that ask for something else → each with the fl
   ]);
   assert.equal(compactionFindings(viewOf(UNKNOWN, "---"))[0]?.state, "compaction-unknown");
 });
+
+test("recordCompaction: most voters have run without the record since → the mode that they run with", () => {
+  const changeIf = (doubting: number): unknown => {
+    const view = viewOf(SPACE, "---", [UNKNOWN, UNKNOWN, UNKNOWN]);
+    const members = view.members.map((row, at) => ({
+      ...row,
+      agent: { name: "h", member: { compaction: UNKNOWN, distrustsCompaction: at < doubting } },
+    }));
+    return recordCompaction({ ...view, members })?.changes?.compaction;
+  };
+  assert.deepEqual([1, 2].map(changeIf), [undefined, UNKNOWN]);
+});

@@ -8,7 +8,12 @@ import { type PlanStep, step } from "./step.ts";
 import type { FleetView } from "./view.ts";
 
 type Host = Pick<HostReport, "name" | "compactionRequest"> & {
-  readonly member?: { readonly compaction?: CompactionMode | undefined } | undefined;
+  readonly member?:
+    | {
+        readonly compaction?: CompactionMode | undefined;
+        readonly distrustsCompaction?: boolean | undefined;
+      }
+    | undefined;
 };
 
 export interface CompactionView {
@@ -18,8 +23,8 @@ export interface CompactionView {
 }
 
 /**
- * Records the mode that the flags of most voters ask for. A fleet without a recorded mode otherwise
- * records the one that most voters run with.
+ * Records the mode that the flags of most voters ask for. A fleet without a recorded mode, or with
+ * a stale one, otherwise records the one that most voters run with.
  */
 export function recordCompaction(view: CompactionView): PlanStep | undefined {
   // The planner has not begun the record yet, as while some members have no agent.
@@ -28,12 +33,16 @@ export function recordCompaction(view: CompactionView): PlanStep | undefined {
   const voters = view.members.filter(({ isLearner }) => !isLearner).map(({ agent }) => agent);
   // A new or recovered cluster has one voter at first, whose flags must not speak for the others.
   const seats = Math.max(voters.length, Math.min(view.record.size, view.hosts.length));
+  const instead = voters.map((host) =>
+    host?.member?.distrustsCompaction ? host.member.compaction : undefined,
+  );
+  const standing = ofMost(instead, voters.length) ?? recorded;
   const requests = voters.map((host) => {
-    const current = recorded ?? host?.member?.compaction;
+    const current = standing ?? host?.member?.compaction;
     return host?.compactionRequest && current && requestedMode(host.compactionRequest, current);
   });
   const running = voters.map((host) => host?.member?.compaction);
-  const mode = ofMost(requests, seats) ?? recorded ?? ofMost(running, voters.length);
+  const mode = ofMost(requests, seats) ?? standing ?? ofMost(running, voters.length);
   if (mode === undefined || (recorded && modeText(recorded) === modeText(mode))) return undefined;
   const next = step(`set automatic compaction to ${modeText(mode)}`, undefined, {
     compaction: mode,

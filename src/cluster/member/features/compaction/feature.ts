@@ -2,15 +2,18 @@
  * Proposes automatic compactions. It only chooses the revision; the store's compaction worker
  * deletes the old revisions.
  */
+import type { Backend } from "#backend";
 import { errors } from "#errors";
 import { NONE } from "#raft";
 import type { Retention } from "../../core/common/settings.ts";
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import { AutoCompactor } from "./auto-compactor.ts";
+import { hasRunWithoutRecord, noteRecordFollowed } from "./last-start.ts";
 import {
   type CompactionMode,
   inheritedMode,
+  isInDoubt,
   likelyModes,
   modeText,
   recordedMode,
@@ -28,6 +31,8 @@ const BESIDE_ETCD_SHARE = 0.5;
 export interface Compaction {
   /** The mode in effect. */
   readonly mode: CompactionMode;
+  /** Whether `mode` replaces a recorded mode that may be stale. */
+  readonly distrustsRecord: boolean;
   /** The modes that the member may have run with before this start. */
   readonly candidates: readonly Retention[];
   /** Whether the member did so at any time before this start. */
@@ -43,10 +48,25 @@ export function openCompaction(core: Core): Feature<Compaction> {
   const evidence = spaceEvidenceIn(state.current.backend, state.current.store.currentRevision);
   const rowNow = (): string | undefined => state.current.machine.stored.fleet.text;
   let row = rowNow();
-  const modeNow = (): CompactionMode =>
-    isFleet
-      ? (recordedMode(row) ?? inheritedMode(settings.compactionRequest, evidence, inherited))
-      : settings.retention;
+  const boot = core.recovered.boot.stored;
+  const atStart = isFleet ? recordedMode(row) : undefined;
+  /** The recorded mode, if it deletes history and may be stale. */
+  let doubted =
+    atStart && hasRunWithoutRecord(state.current.backend, boot) ? retentionIn(atStart) : undefined;
+  const candidates = [...likelyModes(settings.compactionRequest), ...(doubted ? [doubted] : [])];
+  let noted: Backend | undefined;
+  const modeNow = (): CompactionMode => {
+    if (!isFleet) return settings.retention;
+    const recorded = recordedMode(row);
+    const own = inheritedMode(settings.compactionRequest, evidence, inherited);
+    if (doubted === undefined || !isInDoubt(doubted, recorded, own)) {
+      doubted = undefined;
+      return recorded ?? own;
+    }
+    return own.mode === "off" && settings.compactionRequest === undefined
+      ? { mode: "unknown" }
+      : own;
+  };
   let mode = modeNow();
   let compactor = compactorFor(core, mode);
   let isClosed = false;
@@ -64,7 +84,10 @@ export function openCompaction(core: Core): Feature<Compaction> {
       get mode() {
         return mode;
       },
-      candidates: likelyModes(settings.compactionRequest),
+      get distrustsRecord() {
+        return doubted !== undefined;
+      },
+      candidates,
       hasCompactedForSpace: evidence !== "none",
       inherit: (retention) => {
         inherited = retention;
@@ -77,6 +100,10 @@ export function openCompaction(core: Core): Feature<Compaction> {
     metrics: undefined,
     tick: (nowMs) => {
       if (row !== rowNow()) review();
+      if (isFleet && doubted === undefined && noted !== state.current.backend) {
+        noted = state.current.backend;
+        noteRecordFollowed(noted, boot);
+      }
       compactor.tick?.(nowMs);
     },
     close: () => {

@@ -68,6 +68,21 @@ export function likelyModes(request: CompactionRequest | undefined): Retention[]
   return [DEFAULT_MODE, ...(asked ?? []).filter((mode) => mode !== undefined)];
 }
 
+/** A doubt ends when the record changes, or when the flags or the voters confirm its mode. */
+export function isInDoubt(
+  doubted: Retention,
+  recorded: CompactionMode | undefined,
+  own: CompactionMode,
+): boolean {
+  const text = modeText(doubted);
+  return (
+    doubted.mode !== "off" &&
+    recorded !== undefined &&
+    modeText(recorded) === text &&
+    modeText(own) !== text
+  );
+}
+
 export function retentionIn(mode: CompactionMode): Retention {
   return mode.mode === "unknown" ? { mode: "off" } : mode;
 }
