@@ -1,8 +1,10 @@
 /** Binds C functions of this process: libc's, and those of libuv and zstd inside Node.js. */
 import { createRequire } from "node:module";
 import type Koffi from "koffi";
+import { IS_LINUX } from "./platform.ts";
 
 export { isHostRoot } from "./host-root.ts";
+export { IS_LINUX };
 
 export type NativeArgument = number | bigint | string | ArrayBufferView | null;
 type NativeFunction = (...args: NativeArgument[]) => number | bigint;
@@ -12,13 +14,6 @@ export interface NativeLibrary<Name extends string> {
   addressOf(buffer: ArrayBufferView): bigint;
   errno(): number;
 }
-
-/**
- * Whether /proc, O_DIRECT and Linux's own system calls may be used. If false, portable fallbacks
- * are used. HOLDFAST_PORTABLE=1 forces the fallbacks, so that they can be tested on Linux.
- */
-export const IS_LINUX: boolean =
-  process.platform === "linux" && process.env["HOLDFAST_PORTABLE"] !== "1";
 
 /** Loads koffi, the foreign function interface addon, on first use. */
 const loadKoffi = () => createRequire(import.meta.url)("koffi") as typeof Koffi;
