@@ -13,7 +13,7 @@ export interface Job {
   readonly members: number;
   /** The harness fails a test that starts more. */
   readonly isCounted?: boolean;
-  /** It only computes, so it runs at the lowest priority, on the CPU time that others leave. */
+  /** It only computes, so it runs at a low priority, on the CPU time that others leave. */
   readonly isSimulation: boolean;
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -64,7 +64,7 @@ export async function runJob(job: Job, options: JobOptions): Promise<JobResult> 
   const results = join(directory, "results.jsonl");
   writeFileSync(results, "");
   const words = [
-    ...(job.isSimulation ? ["nice", "-n", "19"] : []),
+    ...(job.isSimulation ? ["nice", "-n", "10"] : []),
     process.execPath,
     ...["--test-reporter=spec", "--test-reporter-destination=stdout"],
     `--test-reporter=${join(import.meta.dirname, "reporter.ts")}`,

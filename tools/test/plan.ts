@@ -4,6 +4,9 @@ import { membersOf } from "./members.ts";
 import { canShareProcess, isSimulation, tierOf } from "./tiers.ts";
 
 const BATCH_FILES = 16;
+/** Each takes so long that a batch of them would keep one core busy after all else has ended. */
+const LONG_SIMULATIONS = /^test\/simulated\/(explore\/|fleet\/sim\.test|sim\/(sim|quick)\.test)/;
+const SIMULATION_BATCH_FILES = 8;
 /** The long suite repeats the differential tests with the oldest and the newest etcd. */
 const COMPARISONS = {
   3.4: /^test\/external\/compat\/(ctl|etcdctl|differential|hashkv|membership|restore)/,
@@ -35,15 +38,16 @@ export function comparisonJobs(files: readonly string[]): Job[] {
  */
 export function planJobs(files: readonly string[], isLong: boolean): Job[] {
   const { shared = [], alone = [] } = Object.groupBy(files, (file) =>
-    !isLong && canShareProcess(file) ? "shared" : "alone",
+    !isLong && canShareProcess(file) && !LONG_SIMULATIONS.test(file) ? "shared" : "alone",
   );
-  const batches = [...Map.groupBy(shared, isSimulation)].flatMap(([simulates, some]) =>
-    Array.from({ length: Math.ceil(some.length / BATCH_FILES) }, (_, at) => ({
-      files: some.slice(at * BATCH_FILES, (at + 1) * BATCH_FILES),
+  const batches = [...Map.groupBy(shared, isSimulation)].flatMap(([simulates, some]) => {
+    const size = simulates ? SIMULATION_BATCH_FILES : BATCH_FILES;
+    return Array.from({ length: Math.ceil(some.length / size) }, (_, at) => ({
+      files: some.slice(at * size, (at + 1) * size),
       members: 0,
       isSimulation: simulates,
-    })),
-  );
+    }));
+  });
   // The paths in test/ come last, and their files take longest.
   const jobs = [...batches, ...alone.map((file) => jobFor(file, isLong))];
   return jobs.reverse().sort((a, b) => b.members - a.members);

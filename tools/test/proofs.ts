@@ -2,19 +2,64 @@
 import { readFileSync } from "node:fs";
 import { STATE_NAMES, type StateName } from "../../src/health/runbook/states.ts";
 
-/** The codes that only the long suite proves, and why. */
-const LONG_ONLY: Readonly<Partial<Record<StateName, string>>> = {
-  "check-failed": "a disk is frozen, until requests time out",
-  "slow-disk": "it follows that freeze",
-  "no-zone-tolerance": "it takes a cluster of five",
-  "timeouts-too-short": "each member is restarted, and measures its round trips twice",
-  "peer-port-plain": "an agent is started twice in a network namespace",
-  "tls-transition-hosts": "each member is restarted twice for the transition",
-  "tls-transition-clients": "it is the transition's next step",
-  "tls-transition-done": "it is the transition's last step",
-  stranded: "it takes two bootstraps and a dozen starts",
-  "duplicate-member": "it takes a cluster of its own, and a second process of one member",
-};
+/** The codes that only the long suite proves, since their causes take a cluster and long waits. */
+const LONG_ONLY: readonly StateName[] = [
+  "address-taken",
+  "alarm-unexplained",
+  "backup-diverged",
+  "backup-unencrypted",
+  "check-failed",
+  "client-url-shared",
+  "clock-skew",
+  "corrupt-cluster",
+  "data-directory-lost",
+  "different-clusters",
+  "disk-unwritable",
+  "duplicate-member",
+  "endpoint-removed",
+  "endpoint-unreachable",
+  "file-descriptors",
+  "fleet-blocked",
+  "fleet-host-conflict",
+  "fleet-restart-stopped",
+  "isolated",
+  "lagging",
+  "late-heartbeats",
+  "leader-cannot-repair",
+  "leader-held",
+  "leader-ignores-priorities",
+  "never-started",
+  "no-fault-tolerance",
+  "no-leader",
+  "no-quorum",
+  "no-zone-tolerance",
+  "partition",
+  "partly-checked",
+  "peer-disconnected",
+  "peer-port-plain",
+  "peer-url-differs",
+  "preferred-leader-backoff",
+  "quorum-unknown",
+  "report-missing",
+  "revocations-missing",
+  "rolled-back-no-quorum",
+  "settings-changing",
+  "settings-differ",
+  "slow-disk",
+  "snapshot-does-not-fit",
+  "standby-missing",
+  "standby-unfit",
+  "stranded",
+  "timeouts-too-short",
+  "tls-files-unusable",
+  "tls-transition-clients",
+  "tls-transition-done",
+  "tls-transition-hosts",
+  "unreachable",
+  "witness-failing",
+  "zone-holds-quorum",
+  "zone-missing",
+];
 
 /** What is wrong with a run that has proved the codes in `proved`. */
 export function faultsOf(
@@ -23,7 +68,7 @@ export function faultsOf(
   longOnly = LONG_ONLY,
 ): string[] {
   return STATE_NAMES.flatMap((code) => {
-    const isLeftToLong = longOnly[code] !== undefined;
+    const isLeftToLong = longOnly.includes(code);
     if (!proved.has(code) && isLeftToLong === isLong) {
       return `no test has raised and cleared the finding ${code}; see test/support/fixtures/proof.ts`;
     }

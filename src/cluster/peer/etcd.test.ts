@@ -19,6 +19,7 @@ import {
   startTestMember,
   type TestMember,
 } from "../../../test/support/fixtures/peer.ts";
+import { SKIP_UNLESS_LONG } from "../../../test/support/harness/long-suite.ts";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions } from "./index.ts";
 
 const ETCD = "/usr/bin/etcd";
@@ -180,7 +181,7 @@ async function putMany(clientUrl: string, count: number): Promise<void> {
 }
 
 test("Peers: a lagging member receives a bbolt snapshot from a real etcd (PE-04, PE-36)", {
-  skip: !existsSync(ETCD) && "etcd is not installed",
+  skip: SKIP_UNLESS_LONG || (!existsSync(ETCD) && "etcd is not installed"),
   timeout: 180_000,
 }, async (t) => {
   const { clientUrl, standIns } = await startCluster(t, { cluster: () => {} }, [

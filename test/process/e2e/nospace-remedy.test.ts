@@ -81,7 +81,9 @@ test("NOSPACE: the compaction takes longer than ctl's default timeout → the re
   await prove(new Operator([member]), "quota-exceeded", {});
 });
 
-test("NOSPACE: compacted and disarmed through one member → a write to another does not raise it again", async (t) => {
+test("NOSPACE: compacted and disarmed through one member → a write to another does not raise it again", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   // The members commit only when an alarm or a compaction makes them.
   const flags = ["--quota-backend-bytes=8000000", "--backend-batch-interval=1h"];
   const cluster = await ProcessCluster.start("holdfast", { members: 2, flags });

@@ -156,7 +156,9 @@ describe(`repair of a damaged store, seed ${SEED}`, () => {
     await cluster.assertAlike();
   });
 
-  test("store: truncated, overwritten or deleted while the member is down → the member starts and gets a peer's store", async () => {
+  test("store: truncated, overwritten or deleted while the member is down → the member starts and gets a peer's store", {
+    skip: SKIP_UNLESS_LONG,
+  }, async () => {
     // Use a new cluster: three more store replacements could exceed a follower's daily limit.
     if (ROUNDS > 3) {
       await cluster.dispose();

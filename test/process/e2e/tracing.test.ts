@@ -12,6 +12,7 @@ import { prove } from "../../support/fixtures/proof.ts";
 import { METHODS, TestClient } from "../../support/harness/client.ts";
 import { ProcessCluster } from "../../support/harness/cluster.ts";
 import { type Span, startCollector, whyNoCollector } from "../../support/harness/collector.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import { Operator } from "../../support/harness/operator.ts";
 import { Pki } from "../../support/harness/pki.ts";
 import { freePort } from "../../support/harness/ports.ts";
@@ -140,7 +141,9 @@ test("tracing: an absent collector → a warning; it gets later spans", { skip }
   assert.equal(server.log.match(/dropped trace spans/g)?.length, 1);
 });
 
-test("tracing: OTEL_* variables → mutual TLS and resource attributes", { skip }, async (t) => {
+test("tracing: OTEL_* variables → mutual TLS and resource attributes", {
+  skip: SKIP_UNLESS_LONG || skip,
+}, async (t) => {
   const port = await freePort();
   const received = await startCollector(t, port);
   const pki = new Pki();
@@ -174,7 +177,9 @@ test("tracing: OTEL_* variables → mutual TLS and resource attributes", { skip 
   assert.deepEqual(received()[0].resource, { "service.name": "etcd", "k8s.pod.name": "a b" });
 });
 
-test("tracing: a certificate that lacks the collector's IP address → no traces", async (t) => {
+test("tracing: a certificate that lacks the collector's IP address → no traces", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const pki = new Pki();
   const { certFile, keyFile } = pki.issue("otel");
   const front = createTlsServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) });

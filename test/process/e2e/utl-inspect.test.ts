@@ -111,7 +111,9 @@ for (const kind of ["holdfast", "etcd"] as const) {
   });
 }
 
-test("utl dump --table: a snapshot, a backup and a data directory → the same rows, and no secret", async (t) => {
+test("utl dump --table: a snapshot, a backup and a data directory → the same rows, and no secret", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const backups = temporaryDirectory("backups");
   const flags = ["--enable-v2", `--backup-location=${backups}`];
   const { server, expect } = await scene(t, "holdfast", flags);

@@ -9,6 +9,7 @@ import { connect } from "#client";
 import { ClusterMember } from "../../support/harness/cluster.ts";
 import { ctl } from "../../support/harness/ctl.ts";
 import { fetchJson, v2 } from "../../support/harness/http-api.ts";
+import { IS_LONG } from "../../support/harness/long-suite.ts";
 import { LoopbackNetwork } from "../../support/harness/network.ts";
 import { poll, temporaryDirectory } from "../../support/harness/process.ts";
 import { checkOutRelease, PREVIOUS, skipWithoutRelease } from "../../support/harness/release.ts";
@@ -70,8 +71,9 @@ test(`upgrade from ${PREVIOUS}, and back: no write is lost, and no member diverg
     await poll("writes go on", () => acknowledged.size >= wanted, 120_000);
   };
   for (const at of NAMES.keys()) await replace(at, old, current);
-  for (const at of NAMES.keys()) await replace(at, current, old);
-  await replace(2, old, current);
+  // The previous release runs from its sources, so each of its starts takes seconds.
+  for (const at of IS_LONG ? NAMES.keys() : [0]) await replace(at, current, old);
+  await replace(IS_LONG ? 2 : 0, old, current);
   isWriting = false;
   await writer;
 

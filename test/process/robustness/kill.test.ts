@@ -51,7 +51,9 @@ test(`stop: SIGTERM of the leader, ${times} → every write succeeds`, {
   });
 });
 
-test(`freeze: SIGSTOP of a member for 5 s, ${times} → writes go on, no stale read after it`, async (t) => {
+test(`freeze: SIGSTOP of a member for 5 s, ${times} → writes go on, no stale read after it`, {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   await runScenario(t, {}, async ({ cluster, load, random }, run) => {
     const leader = await cluster.leader();
     // Freeze the leader in even runs: it resumes believing that it is still the leader.

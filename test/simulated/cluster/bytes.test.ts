@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Prng } from "#base";
 import { feed } from "../../support/harness/feed.ts";
-import { IS_LONG } from "../../support/harness/long-suite.ts";
+import { IS_LONG, SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import {
   type ByteOf,
   filesOf,
@@ -82,7 +82,9 @@ test(`bit flip: in the log or a small file of a stopped member, seed ${SEED} →
   await run(t, { place: "atRest" });
 });
 
-test(`bit flip: in the log or a small file of a running member that is then killed, seed ${SEED} → no wrong reads, and the member recovers`, async (t) => {
+test(`bit flip: in the log or a small file of a running member that is then killed, seed ${SEED} → no wrong reads, and the member recovers`, {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   // Skip preallocated segments: they are removed when the log is opened.
   await run(t, { place: "atRest", when: "running", isWanted: /(?<!\.tmp)$/ });
 });

@@ -9,14 +9,8 @@ import { MUTANTS, mutantNamed } from "./list.ts";
 import { hunt } from "./runner.ts";
 import { SYNC, SYNCING_DIRECTORIES, SYNCS_WITHOUT_MUTANT } from "./syncs.ts";
 
-const HUNTED = [
-  "commit-old-term-by-counting",
-  "follower-read-among-five",
-  "14370-one-member-ack-before-fsync",
-  "18667-compacted-read-in-transaction",
-  "lock-waiter-deletes-adopted-key",
-  "client-auth-enable-ends-watches",
-];
+/** One for the explorer and one for the simulator. The gate runs them all. */
+const HUNTED = ["commit-old-term-by-counting", "14370-one-member-ack-before-fsync"];
 const SEEDS = 40;
 
 test(`mutants: the patches of all ${MUTANTS.length} mutants → each matches the sources exactly once`, () => {
