@@ -14,6 +14,7 @@ export {
   setOpenFilesLimit,
   spawnGroupLeader,
 } from "./process/children.ts";
+export { FORWARDED_SIGNALS } from "./process/forwarded-signals.ts";
 export {
   exitWithStatus,
   handleSignals,

@@ -2,23 +2,7 @@
 import { constants } from "node:os";
 
 const { signals: S } = constants;
-const REAL_TIME = Array.from({ length: 31 }, (_, at) => 34 + at);
 
-/**
- * Signals that are not forwarded to the command: they cannot be caught, or they result from the
- * guard's own children, writes and faults.
- */
-const OWN = [
-  S.SIGKILL,
-  S.SIGSTOP,
-  S.SIGCHLD,
-  S.SIGPIPE,
-  S.SIGXFSZ,
-  S.SIGSEGV,
-  S.SIGBUS,
-  S.SIGFPE,
-  S.SIGILL,
-];
 /** After the guard receives one of these signals, it does not restart the command. */
 const FINAL = [S.SIGTERM, S.SIGINT, S.SIGQUIT];
 /**
@@ -26,10 +10,6 @@ const FINAL = [S.SIGTERM, S.SIGINT, S.SIGQUIT];
  * them to the whole group too.
  */
 const TO_GROUP = [S.SIGINT, S.SIGQUIT, S.SIGWINCH, S.SIGTSTP, S.SIGCONT];
-
-export const FORWARDED_SIGNALS: readonly number[] = [...new Set(Object.values(S))]
-  .filter((signal) => !OWN.includes(signal))
-  .concat(REAL_TIME);
 
 export function goesToGroup(signal: number): boolean {
   return TO_GROUP.includes(signal);

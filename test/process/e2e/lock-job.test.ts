@@ -3,11 +3,13 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { constants } from "node:os";
 import { createInterface } from "node:readline";
 import { after, before, type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { unlessCode } from "#base";
 import { connect } from "#client";
+import { FORWARDED_SIGNALS } from "#host/supervision";
 import { cleanEnv, holdfastCommand, type Server, start } from "../../support/harness/process.ts";
 
 let server: Server;
@@ -30,12 +32,14 @@ async function hold(t: TestContext, words: readonly string[], script: string, en
   // Without a terminal, as under a supervisor.
   const holder = spawn(program, line, { env: { ...cleanEnv(), ...env }, detached: true });
   const exited = once(holder, "exit");
-  const pid = Number((await once(createInterface(holder.stdout), "line"))[0]);
+  const lines = createInterface(holder.stdout)[Symbol.asyncIterator]();
+  const nextLine = async (): Promise<unknown> => (await lines.next()).value;
+  const pid = Number(await nextLine());
   t.after(() => {
     holder.kill("SIGKILL");
     if (isRunning(pid)) process.kill(pid, "SIGKILL");
   });
-  return { holder, exited, pid };
+  return { holder, exited, pid, nextLine };
 }
 
 const CTL = ["ctl", "lock", "job"];
@@ -100,4 +104,23 @@ test("ctl lock on a terminal: SIGINT from kill, and Ctrl-C → the job gets each
   process.kill(holder, "SIGHUP");
   assert.equal(await next(), "HUP");
   await once(terminal, "exit");
+});
+
+test("ctl lock: each signal that the guard forwards → the command gets it, and the lock stays", async (t) => {
+  const { SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR2 } = constants.signals;
+  const interrupts = [SIGINT, SIGTERM, SIGHUP, SIGQUIT];
+  const signals = FORWARDED_SIGNALS.filter((signal) => !interrupts.includes(signal));
+  const traps = signals.map((signal) => `trap "echo ${signal}" ${signal};`).join(" ");
+  const script = `${traps} echo $$; while :; do sleep 0.02; done`;
+  const { holder, exited, pid, nextLine } = await hold(t, CTL, script);
+  // The holder's process group is orphaned, so no signal suspends it.
+  for (const signal of [SIGUSR2, ...signals]) {
+    process.kill(holder.pid as number, signal);
+    assert.equal(await Promise.race([nextLine(), exited]), String(signal));
+  }
+  using client = connect({ endpoints: [server.url] });
+  assert.equal((await client.kv.get("job/", { prefix: true })).kvs.length, 1);
+  holder.kill("SIGTERM");
+  await exited;
+  assert.equal(isRunning(pid), false);
 });

@@ -1,4 +1,5 @@
 /** The job of `lock`: its command, and every process that descends from it. */
+import { constants } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import type { ChildEnd, CliIo } from "#cli";
 import {
@@ -7,8 +8,10 @@ import {
   liveTreesOf,
   ownChildren,
   reapChild,
+  send,
   signalEach,
 } from "#host/supervision";
+import { isJobControl, onOtherSignals } from "./other-signals.ts";
 import { TerminalWitness } from "./terminal-witness.ts";
 
 /** The time between SIGTERM and SIGKILL. */
@@ -16,11 +19,11 @@ const KILL_MS = 5_000;
 const END_POLL_MS = 50;
 /** How often to look for new processes where orphans cannot be adopted. */
 const SAMPLE_MS = 1_000;
-/** Beside SIGINT and SIGTERM, these would end this process and leave the job running. */
-const OTHER_SIGNALS = ["SIGHUP", "SIGQUIT"] as const;
+/** Like SIGINT and SIGTERM, these interrupt the whole job. */
+const OTHER_INTERRUPTS = ["SIGHUP", "SIGQUIT"] as const;
 
 /**
- * Runs the command, and resolves with its end. After a signal, or if `lost` is aborted, it resolves
+ * Runs the command, and resolves with its end. After an interrupt, or if `lost` is aborted, it resolves
  * only when no process of the job is left. What a normal exit leaves behind keeps running.
  */
 export async function runJob(
@@ -40,10 +43,12 @@ export async function runJob(
     void witness.hasGot(signal).then((isFromTerminal) => isFromTerminal || job.signal(signal));
   };
   cleanup.defer(io.onInterrupt(onSignal));
-  for (const signal of io.ownsProcess === true ? OTHER_SIGNALS : []) {
-    process.on(signal, onSignal);
-    cleanup.defer(() => process.off(signal, onSignal));
-  }
+  const onOther = (signal: number): void => {
+    const interrupt = OTHER_INTERRUPTS.find((name) => constants.signals[name] === signal);
+    if (interrupt === undefined) job.forward(signal);
+    else onSignal(interrupt);
+  };
+  if (io.ownsProcess === true) cleanup.use(onOtherSignals(onOther));
   // Start only now, so that no signal finds a job without a handler.
   const job = cleanup.use(new Job(io, command, env, witness.pids));
   const end = (): void => job.end();
@@ -68,6 +73,8 @@ class Job {
   readonly #cleanup = new DisposableStack();
   /** The children of this process that are part of the job. */
   readonly #children: () => number[];
+  /** The command's own process, until it has ended. */
+  #command: number | undefined;
   #known: number[];
   #isTerminated = false;
   #isEnding = false;
@@ -82,7 +89,8 @@ class Job {
     const unrelated = adopts ? ownChildren() : [];
     if (adopts) becomeSubreaper();
     const { pid, ended } = io.start(command, env);
-    this.ended = ended;
+    this.#command = pid;
+    this.ended = ended.finally(() => (this.#command = undefined));
     this.#known = pid === undefined ? [] : [pid];
     this.#children = () =>
       adopts ? ownChildren().filter((one) => !unrelated.includes(one) && !helpers.has(one)) : [];
@@ -110,6 +118,12 @@ class Job {
   signal(signal: NodeJS.Signals): void {
     this.#isTerminated ||= signal === "SIGTERM";
     signalEach(this.processes(), signal);
+  }
+
+  /** Only the command gets a signal such as SIGUSR2, which would kill children that it needs. */
+  forward(signal: number): void {
+    const pids = this.processes();
+    for (const pid of pids) if (pid === this.#command || isJobControl(signal)) send(pid, signal);
   }
 
   /** Sends SIGTERM unless the job has had it, and SIGKILL later. */

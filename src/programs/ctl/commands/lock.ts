@@ -13,9 +13,10 @@ export const lock: Command = {
     "command's exit code is passed on. The command gets the lock's key and revision in\n" +
     "ETCD_LOCK_KEY and ETCD_LOCK_REV. If the cluster is unreachable for longer than --ttl, the\n" +
     "lock is lost: the command and all its descendants get SIGTERM, and SIGKILL 5 s later.\n" +
-    "A signal is passed on to all of them, and the lock is held until all have ended; those\n" +
-    "that outlive the command by 5 s are killed. A normal exit kills nothing. For a job that\n" +
-    "must also end if this process is killed, use `holdfast guard run --lock`.",
+    "SIGINT, SIGTERM, SIGHUP and SIGQUIT are passed on to all of them, and the lock is held\n" +
+    "until all have ended; those that outlive the command by 5 s are killed. Other signals go\n" +
+    "to the command. A normal exit kills nothing. For a job that must also end if this process\n" +
+    "is killed, use `holdfast guard run --lock`.",
   examples: [
     { line: "etcdctl lock nightly", says: "hold the lock until Ctrl-C" },
     { line: "etcdctl lock nightly -- ./backup.sh --full", says: "run one backup at a time" },

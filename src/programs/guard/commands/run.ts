@@ -17,6 +17,7 @@ import { CliError, type CliIo, type Command, type Flags } from "#cli";
 import { boundMsOf, FORGOTTEN_BOUND_MS_DEFAULT, type GuardRuntime } from "#client/guard";
 import {
   exitWithStatus,
+  FORWARDED_SIGNALS,
   handleSignals,
   IS_LINUX,
   isWritable,
@@ -28,7 +29,7 @@ import { STDERR } from "#host/print";
 import { type CallerState, callerOf, exactWords } from "../process/caller.ts";
 import { createCgroup } from "../process/cgroup.ts";
 import { ProcessRunner } from "../process/runner.ts";
-import { effectOf, FORWARDED_SIGNALS } from "../signal-rules.ts";
+import { effectOf } from "../signal-rules.ts";
 import { GuardExit, type GuardOutcome, Supervisor } from "../supervisor.ts";
 import { RUN_FLAGS, type RunOptions, runOptionsOf } from "./run-options.ts";
 import { loggerOf, SHARED_FLAGS, usageError, withRuntime } from "./shared.ts";
