@@ -64,6 +64,8 @@ class Keeper implements LeaseKeeper {
   deadlineMs: number;
   /** How often the lease must be checked, so that a short TTL leaves time for its renewal. */
   tickMs: number;
+  /** The longest time between renewals, if that is less than a third of the TTL. */
+  periodMs = Number.POSITIVE_INFINITY;
   /** Whether a renewal was sent on the current stream and has no response yet. */
   isOwed = false;
   readonly #lost = new AbortController();
@@ -123,6 +125,13 @@ export function tickMsFor(keeper: LeaseKeeper): number {
 /** How much longer the lease is certain to last, unless it is revoked. */
 export function leftMsOf(keeper: LeaseKeeper): number {
   return keeper instanceof Keeper ? keeper.deadlineMs - keeper.clock.monotonicMs() : 0;
+}
+
+/** Renews the lease at least this often from now on. */
+export function renewEvery(keeper: LeaseKeeper, periodMs: number): void {
+  if (!(keeper instanceof Keeper)) return;
+  keeper.periodMs = periodMs;
+  keeper.askMs = Math.min(keeper.askMs, keeper.clock.monotonicMs() + periodMs);
 }
 
 export class KeepAliveHub {
@@ -313,7 +322,7 @@ export class KeepAliveHub {
       keeper.tickMs = tickMsOf(response.ttlSeconds);
       this.#tickFor(keeper);
       keeper.deadlineMs = sentMs + ttlMs;
-      keeper.askMs = sentMs + ttlMs / 3;
+      keeper.askMs = sentMs + Math.min(ttlMs / 3, keeper.periodMs);
       // Deferred, so that an exception in the callback cannot end the stream.
       queueMicrotask(() => keeper.onRenewed?.(response));
     }

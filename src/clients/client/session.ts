@@ -9,7 +9,7 @@ import {
 } from "./arguments.ts";
 import type { Claim } from "./claim.ts";
 import { isRefusal } from "./error.ts";
-import type { LeaseKeeper } from "./keep-alive.ts";
+import { type LeaseKeeper, leftMsOf, renewEvery } from "./keep-alive.ts";
 import type { Lease } from "./lease.ts";
 import { SESSION_TTL_SECONDS_DEFAULT } from "./limits.ts";
 import { readWriteOptions, WRITE } from "./option-rules.ts";
@@ -110,6 +110,16 @@ export class Session {
     await this.close().catch((error: unknown) => {
       if (!isRefusal(error, "LeaseNotFound")) throw error;
     });
+  }
+
+  /** @internal How much longer the lease is certain to last, unless it is revoked. */
+  get leftMs(): number {
+    return leftMsOf(this.#keeper);
+  }
+
+  /** @internal Renews at least this often, so that an outage finds more of the TTL left. */
+  renewEvery(periodMs: number): void {
+    renewEvery(this.#keeper, periodMs);
   }
 
   /** @internal Whether the lock with this key is held or awaited through this session. */

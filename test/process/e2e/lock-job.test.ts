@@ -124,3 +124,23 @@ test("ctl lock: each signal that the guard forwards → the command gets it, and
   await exited;
   assert.equal(isRunning(pid), false);
 });
+
+test("ctl lock: a short outage → the job runs on; a long one → it is gone before the lease", async (t) => {
+  const script = `trap "echo TERM" TERM; trap "echo USR2" USR2; echo $$; while :; do sleep 0.05; done`;
+  const { holder, exited, pid, nextLine } = await hold(t, [...CTL, "--ttl=4"], script);
+  t.after(() => server.signal("SIGCONT"));
+  server.signal("SIGSTOP");
+  await delay(1_500);
+  server.signal("SIGCONT");
+  await delay(1_500);
+  holder.kill("SIGUSR2");
+  assert.equal(await nextLine(), "USR2");
+  server.signal("SIGSTOP");
+  const expiry = delay(4_000);
+  assert.equal(await nextLine(), "TERM");
+  assert.equal(isRunning(pid), true);
+  await expiry;
+  assert.equal(isRunning(pid), false);
+  server.signal("SIGCONT");
+  assert.deepEqual(await exited, [1, null]);
+});

@@ -204,7 +204,7 @@ const METHODS_WITH_OPTIONS: Readonly<Record<string, Method>> = {
 const METHODS_WITHOUT_OPTIONS = `
   Client.setEndpoints Client.credentialHeaders Client.at Client.requestProgress Client.election
   Client.close Kv.txn TxnBuilder.if TxnBuilder.andThen TxnBuilder.orElse TxnBuilder.then op.txn
-  Session.orphan Session.isTaken Session.takeTurn Guard.assertFresh LiveMap.get
+  Session.orphan Session.isTaken Session.renewEvery Session.takeTurn Guard.assertFresh LiveMap.get
   LiveMap.has LiveMap.keys LiveMap.values LiveMap.entries LiveMap.close`;
 
 /** For each option, the values to try. `note` adds to what the caller sees. */

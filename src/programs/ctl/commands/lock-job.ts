@@ -1,4 +1,5 @@
 /** The job of `lock`: its command, and every process that descends from it. */
+import { addAbortListener } from "node:events";
 import { constants } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import type { ChildEnd, CliIo } from "#cli";
@@ -11,11 +12,10 @@ import {
   send,
   signalEach,
 } from "#host/supervision";
+import { KILL_MS, type LockDeadline } from "./lock-deadline.ts";
 import { isJobControl, onOtherSignals } from "./other-signals.ts";
 import { TerminalWitness } from "./terminal-witness.ts";
 
-/** The time between SIGTERM and SIGKILL. */
-const KILL_MS = 5_000;
 const END_POLL_MS = 50;
 /** How often to look for new processes where orphans cannot be adopted. */
 const SAMPLE_MS = 1_000;
@@ -23,14 +23,14 @@ const SAMPLE_MS = 1_000;
 const OTHER_INTERRUPTS = ["SIGHUP", "SIGQUIT"] as const;
 
 /**
- * Runs the command, and resolves with its end. After an interrupt, or if `lost` is aborted, it resolves
+ * Runs the command, and resolves with its end. After an interrupt, or once `stop` is aborted, it resolves
  * only when no process of the job is left. What a normal exit leaves behind keeps running.
  */
 export async function runJob(
   io: CliIo,
   command: readonly string[],
   env: Readonly<Record<string, string>>,
-  lost: AbortSignal,
+  { stop, kill }: LockDeadline,
 ): Promise<ChildEnd> {
   const cleanup = new DisposableStack();
   const witness = cleanup.use(new TerminalWitness());
@@ -51,14 +51,12 @@ export async function runJob(
   if (io.ownsProcess === true) cleanup.use(onOtherSignals(onOther));
   // Start only now, so that no signal finds a job without a handler.
   const job = cleanup.use(new Job(io, command, env, witness.pids));
-  const end = (): void => job.end();
-  lost.addEventListener("abort", end);
-  cleanup.defer(() => lost.removeEventListener("abort", end));
-  if (lost.aborted) end();
+  cleanup.use(addAbortListener(stop, () => job.end()));
+  cleanup.use(addAbortListener(kill, () => job.kill()));
 
   try {
     const result = await job.ended;
-    if (isInterrupted || lost.aborted || result.isSignaled === true) {
+    if (isInterrupted || stop.aborted || result.isSignaled === true) {
       job.end();
       while (job.processes().length > 0) await delay(END_POLL_MS);
     }
@@ -131,12 +129,14 @@ class Job {
     if (this.#isEnding) return;
     this.#isEnding = true;
     if (!this.#isTerminated) this.signal("SIGTERM");
-    // Repeat it, since a process may fork just before it is killed.
-    const killing = setTimeout(
-      () => this.#every(END_POLL_MS, () => this.signal("SIGKILL")),
-      KILL_MS,
-    );
+    const killing = setTimeout(() => this.kill(), KILL_MS);
     this.#cleanup.defer(() => clearTimeout(killing));
+  }
+
+  kill(): void {
+    this.signal("SIGKILL");
+    // Repeat it, since a process may fork just before it is killed.
+    this.#every(END_POLL_MS, () => this.signal("SIGKILL"));
   }
 
   [Symbol.dispose](): void {

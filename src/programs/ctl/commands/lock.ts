@@ -4,6 +4,7 @@ import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { badArgs, CliError } from "#cli";
 import { printRange } from "../print/kv.ts";
+import { type LockDeadline, watchDeadline } from "./lock-deadline.ts";
 import { runJob } from "./lock-job.ts";
 
 export const lock: Command = {
@@ -11,8 +12,9 @@ export const lock: Command = {
   description:
     "Acquires the lock and holds it until interrupted, or until the command exits; the\n" +
     "command's exit code is passed on. The command gets the lock's key and revision in\n" +
-    "ETCD_LOCK_KEY and ETCD_LOCK_REV. If the cluster is unreachable for longer than --ttl, the\n" +
-    "lock is lost: the command and all its descendants get SIGTERM, and SIGKILL 5 s later.\n" +
+    "ETCD_LOCK_KEY and ETCD_LOCK_REV. If the cluster is unreachable, the command and all its\n" +
+    "descendants get SIGKILL just before the lock can expire, and SIGTERM a quarter of --ttl\n" +
+    "(at most 5 s) before that. If the lock is deleted, they get SIGTERM at once.\n" +
     "SIGINT, SIGTERM, SIGHUP and SIGQUIT are passed on to all of them, and the lock is held\n" +
     "until all have ended; those that outlive the command by 5 s are killed. Other signals go\n" +
     "to the command. A normal exit kills nothing. For a job that must also end if this process\n" +
@@ -22,7 +24,7 @@ export const lock: Command = {
     { line: "etcdctl lock nightly -- ./backup.sh --full", says: "run one backup at a time" },
     {
       line: "etcdctl lock nightly --ttl=60 ./report.sh",
-      says: "keep the lock through an outage of up to 60 s",
+      says: "keep the job running through an outage of up to 45 s",
     },
   ],
   flags: [
@@ -45,18 +47,24 @@ export const lock: Command = {
     context.io.onInterrupt(() => interrupt.abort());
     try {
       const held = await client.lock(name, session, { signal: interrupt.signal });
-      if (command.length > 0) await runHolding(context, held, command);
-      else await hold(context, held, interrupt.signal);
+      if (command.length === 0) return await hold(context, held, interrupt.signal);
+      const deadline = watchDeadline(session, ttlSeconds * 1000, held.lost);
+      await runHolding(context, held, command, deadline).finally(() => deadline[Symbol.dispose]());
     } finally {
       await end(session, context);
     }
   },
 };
 
-async function runHolding(context: Context, held: Lock, command: readonly string[]): Promise<void> {
+async function runHolding(
+  context: Context,
+  held: Lock,
+  command: readonly string[],
+  deadline: LockDeadline,
+): Promise<void> {
   const env = { ETCD_LOCK_KEY: held.key.toString("utf8"), ETCD_LOCK_REV: String(held.revision) };
-  const { exitCode, error } = await runJob(context.io, command, env, held.lost);
-  if (held.lost.aborted) throw new CliError("session expired");
+  const { exitCode, error } = await runJob(context.io, command, env, deadline);
+  if (deadline.stop.aborted) throw new CliError("session expired");
   await held.unlock();
   if (error !== undefined) throw new CliError(error, exitCode);
 }
