@@ -47,6 +47,8 @@ function write(descriptor: number, data: string | Uint8Array): void {
         Atomics.wait(NEVER, 0, 0, 1);
         continue;
       }
+      // The terminal has hung up. Nobody can read the message, and the exit code must stay.
+      if (code === "EIO" && descriptor === STDERR) return;
       if (code === "EPIPE") process.exit(SIGPIPE_EXIT);
       if (descriptor === STDOUT) write(STDERR, `Error: ${(error as Error).message}\n`);
       process.exit(WRITE_EXIT);

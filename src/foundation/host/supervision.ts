@@ -39,5 +39,6 @@ export {
   ownChildren,
   send,
   signalEach,
+  signalTogether,
 } from "./process/tree.ts";
 export { holdingTimers } from "./system/timers.ts";

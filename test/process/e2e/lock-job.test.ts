@@ -144,3 +144,30 @@ test("ctl lock: a short outage → the job runs on; a long one → it is gone be
   server.signal("SIGCONT");
   assert.deepEqual(await exited, [1, null]);
 });
+
+test("ctl lock: an interrupted job → never exit code 0", async (t) => {
+  const pipeline = `sh -c 'echo $$ >&3; exec sleep 600' | cat | cat | cat`;
+  for (const [script, signal, code] of [
+    [`ulimit -c 0; exec 3>&1; trap : QUIT; ${pipeline}`, "SIGQUIT", 131],
+    [`trap "exit 0" TERM; echo $$; while :; do sleep 0.05; done`, "SIGTERM", 143],
+  ] as const) {
+    const { holder, exited } = await hold(t, CTL, script);
+    holder.kill(signal);
+    assert.deepEqual(await exited, [code, null]);
+  }
+});
+
+test("ctl lock: its terminal hangs up → the command's exit code", async () => {
+  const { program, args } = holdfastCommand();
+  const hangUp = `import os, pty, sys
+pid, terminal = pty.fork()
+if pid == 0: os.execvp(sys.argv[1], sys.argv[1:])
+seen = b""
+while b"ready" not in seen: seen += os.read(terminal, 100)
+os.close(terminal)
+sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))`;
+  const job = `exec 2>&-; trap "exit 9" HUP; echo ready; while :; do sleep 0.05; done`;
+  const words = [program, ...args, ...CTL, `--endpoints=${server.url}`, "--", "sh", "-c", job];
+  const parent = spawn("python3", ["-c", hangUp, ...words], { env: cleanEnv(), stdio: "ignore" });
+  assert.deepEqual(await once(parent, "exit"), [9, null]);
+});

@@ -20,6 +20,18 @@ export function signalEach(pids: readonly number[], signal: NodeJS.Signals): voi
 }
 
 /**
+ * Signals `pids`, which lists parents first, as if at one instant. They are suspended meanwhile, or
+ * the end of a pipeline could see its input close, and exit with 0 before its own signal came.
+ * Not for the guard, which takes a suspended command for job control.
+ */
+export function signalTogether(pids: readonly number[], signal: NodeJS.Signals): void {
+  for (const pid of pids) send(pid, "SIGSTOP");
+  for (const pid of pids) send(pid, signal);
+  // Children first, so that no shell finds its child suspended.
+  for (const pid of pids.toReversed()) send(pid, "SIGCONT");
+}
+
+/**
  * Signals a process or, if `pid` is negative, a process group. Does nothing if the target is gone
  * or belongs to another user.
  */

@@ -10,7 +10,7 @@ import {
   ownChildren,
   reapChild,
   send,
-  signalEach,
+  signalTogether,
 } from "#host/supervision";
 import { KILL_MS, type LockDeadline } from "./lock-deadline.ts";
 import { isJobControl, onOtherSignals } from "./other-signals.ts";
@@ -23,8 +23,8 @@ const SAMPLE_MS = 1_000;
 const OTHER_INTERRUPTS = ["SIGHUP", "SIGQUIT"] as const;
 
 /**
- * Runs the command, and resolves with its end. After an interrupt, or once `stop` is aborted, it resolves
- * only when no process of the job is left. What a normal exit leaves behind keeps running.
+ * Runs the command, and resolves with its end. After an interrupt, or once `stop` is aborted,
+ * it resolves only when no process of the job is left. What a normal exit leaves keeps running.
  */
 export async function runJob(
   io: CliIo,
@@ -34,9 +34,9 @@ export async function runJob(
 ): Promise<ChildEnd> {
   const cleanup = new DisposableStack();
   const witness = cleanup.use(new TerminalWitness());
-  let isInterrupted = false;
+  let interruptedBy: NodeJS.Signals | undefined;
   const onSignal = (signal: NodeJS.Signals): void => {
-    isInterrupted = true;
+    interruptedBy ??= signal;
     if (signal !== "SIGINT" && signal !== "SIGQUIT") return job.signal(signal);
     // A terminal sends these two to the job itself, and a second one often means "do not clean up".
     job.processes();
@@ -56,11 +56,14 @@ export async function runJob(
 
   try {
     const result = await job.ended;
-    if (isInterrupted || stop.aborted || result.isSignaled === true) {
+    if (interruptedBy !== undefined || stop.aborted || result.isSignaled === true) {
       job.end();
       while (job.processes().length > 0) await delay(END_POLL_MS);
     }
-    return result;
+    if (interruptedBy === undefined || result.error !== undefined) return result;
+    // A shell exits with 0 if only an earlier command of its script was killed.
+    const exitCode = 128 + constants.signals[interruptedBy];
+    return { exitCode, error: `the command was interrupted by ${interruptedBy}` };
   } finally {
     cleanup.dispose();
   }
@@ -115,7 +118,7 @@ class Job {
 
   signal(signal: NodeJS.Signals): void {
     this.#isTerminated ||= signal === "SIGTERM";
-    signalEach(this.processes(), signal);
+    signalTogether(this.processes(), signal);
   }
 
   /** Only the command gets a signal such as SIGUSR2, which would kill children that it needs. */

@@ -16,9 +16,9 @@ export const lock: Command = {
     "descendants get SIGKILL just before the lock can expire, and SIGTERM a quarter of --ttl\n" +
     "(at most 5 s) before that. If the lock is deleted, they get SIGTERM at once.\n" +
     "SIGINT, SIGTERM, SIGHUP and SIGQUIT are passed on to all of them, and the lock is held\n" +
-    "until all have ended; those that outlive the command by 5 s are killed. Other signals go\n" +
-    "to the command. A normal exit kills nothing. For a job that must also end if this process\n" +
-    "is killed, use `holdfast guard run --lock`.",
+    "until all have ended; those that outlive the command by 5 s are killed. The exit code is\n" +
+    "then never 0. Other signals go to the command. A normal exit kills nothing. For a job that\n" +
+    "must also end if this process is killed, use `holdfast guard run --lock`.",
   examples: [
     { line: "etcdctl lock nightly", says: "hold the lock until Ctrl-C" },
     { line: "etcdctl lock nightly -- ./backup.sh --full", says: "run one backup at a time" },
