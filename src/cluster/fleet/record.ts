@@ -180,7 +180,8 @@ interface Recovery {
   readonly incarnation: string;
   readonly at: string;
   readonly isCopy?: boolean | undefined;
-  readonly isFromBackup?: boolean;
+  /** Set for a restore. `row` is the fleet record in the restored data. */
+  readonly backup?: { readonly row: string | undefined } | undefined;
   /** Other clusters whose data the operator has discarded. */
   readonly replaces?: readonly ClusterRef[] | undefined;
   /** A peer URL of each member of the lost cluster. */
@@ -232,7 +233,8 @@ export function recordAfterDisaster(
 ): string {
   const before = readRecord(row, lost.incarnation ?? "");
   const chain = [...(before.unsettled ?? before.predecessors), lost].slice(-PREDECESSORS_MAX);
-  const { isCopy, isFromBackup, peerUrls = [] } = recovery;
+  const { isCopy, backup, peerUrls = [] } = recovery;
+  const isFromBackup = backup !== undefined;
   const formerUrls = [...new Set([...peerUrls, ...(before.formerUrls ?? [])])];
   const changes = {
     incarnation: recovery.incarnation,
@@ -243,6 +245,8 @@ export function recordAfterDisaster(
     restart: undefined,
     formerUrls: formerUrls.slice(0, FORMER_URLS_MAX),
     isFromBackup: isFromBackup || undefined,
+    // The mode belongs to the data. The cluster that it replaces may be new, and have the default.
+    ...(backup && { compaction: recordedMode(backup.row) }),
     ...(isCopy === undefined ? { predecessors: [], unsettled: chain } : settled(chain, isCopy)),
   };
   const how = isFromBackup ? "restored from a backup, in place of" : "recovered from the loss of";

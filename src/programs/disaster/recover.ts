@@ -317,8 +317,9 @@ function recordSuccession(
   { clusterId, incarnation }: { readonly clusterId: bigint; readonly incarnation: string },
   { isCopy, replaces, zones = [], onto }: RecoverOptions,
 ): void {
-  // A restore keeps what the operator has last asked of the fleet, and not what the backup says.
-  const fleet = onto?.fleet ?? backend.get("cluster", RECORDS.fleet.key)?.toString();
+  const row = backend.get("cluster", RECORDS.fleet.key)?.toString();
+  // A restore keeps what the operator has last asked of the hosts, and not what the backup says.
+  const fleet = onto?.fleet ?? row;
   const lost = onto?.facts.cluster ?? {
     id: formatId(log.clusterId),
     incarnation: backend.get("cluster", CLUSTER_INCARNATION)?.toString(),
@@ -332,7 +333,7 @@ function recordSuccession(
         incarnation,
         at,
         isCopy,
-        isFromBackup: onto !== undefined,
+        backup: onto && { row },
         replaces,
         memberId: formatId(log.memberId),
         peerUrls: [

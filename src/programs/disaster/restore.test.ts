@@ -173,3 +173,28 @@ test("restoreStopped: the host is empty, or its store is corrupt → it gets the
     assert.match(await restoreStopped({ directory }, request, { shown: [] }, []), /keys +10\n/);
   }
 });
+
+test("restoreStopped: the host's cluster compacts for space → the restored data's mode replaces that", async (t) => {
+  for (const compaction of [{ mode: "off" }, undefined]) {
+    const directory = temporary(t);
+    const draft = `${directory}/restore.draft-ab`;
+    const own = { ...readRecord(undefined, "1"), compaction: { mode: "space", periodMs: 1 } };
+    for (const [place, record] of [
+      [directory, own],
+      [draft, compaction && { compaction }],
+    ] as const) {
+      await makeMember(place, { puts: 10 });
+      if (record === undefined) continue;
+      await closing(openLmdbBackend({ directory: `${place}/member/store` }), async (backend) => {
+        backend.put("cluster", RECORDS.fleet.key, Buffer.from(JSON.stringify(record)));
+        await backend.commit();
+      });
+    }
+    const before = host("a", { cluster: CLUSTER, hasData: true });
+    await restoreStopped({ directory }, { draftId: "ab", before }, { shown: [] }, []);
+    const stored = await closing(openStoreReadOnly(`${directory}/member/store`), async (backend) =>
+      JSON.parse(backend.get("cluster", RECORDS.fleet.key).toString()),
+    );
+    assert.deepEqual(stored.compaction, compaction);
+  }
+});

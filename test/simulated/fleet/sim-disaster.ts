@@ -55,14 +55,15 @@ export async function recoverStopped(
   const incarnation = node.prng.bytes(8).toString("hex");
   await rebuild(node, [node], incarnation, plan, (backend, replay, term) => {
     const peerUrls = replay.members().flatMap((row) => row.peerUrls.slice(0, 1));
-    const isFromBackup = plan.kind === "restore";
+    const row = backend.get("cluster", RECORDS.fleet.key)?.toString();
+    const backup = plan.kind === "restore" ? { row } : undefined;
     const record = recordAfterDisaster(
-      backend.get("cluster", RECORDS.fleet.key)?.toString(),
+      row,
       {
         id: formatId(old.clusterId),
         incarnation: backend.get("cluster", CLUSTER_INCARNATION)?.toString(),
       },
-      { ...plan, incarnation, isFromBackup, at: "", memberId: formatId(old.id), peerUrls, zones },
+      { ...plan, incarnation, backup, at: "", memberId: formatId(old.id), peerUrls, zones },
     );
     backend.put("cluster", RECORDS.fleet.key, Buffer.from(record));
     backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
