@@ -32,7 +32,8 @@ test("guard run: a condition that could only be misread → refused", () => {
     parseFlags(["--key=k", "--require", text], flags);
     return runOptionsOf(flags, "app", 1).conditions;
   };
-  for (const text of ["a!==b", "a!='b'", 'a!="b', "a!=b && c!=d", 'a!="b" || c!="d"'])
+  const joined = ["a!=b && c!=d", 'a!="b" || c!="d"', "a!=b&&a!=c", "a!=b||c", "a!=b,a!=c"];
+  for (const text of ["a!==b", "a!='b'", 'a!="b', "a!=“b”", "a!=‘b’", "a!=„b“", ...joined])
     assert.throws(() => conditionsOf(text), /expected one == or !=/, text);
   assert.deepEqual(conditionsOf(' a != "b && c" '), [{ field: "a", notEquals: '"b && c"' }]);
   assert.deepEqual(conditionsOf("a==Yg=="), [{ field: "a", equals: "Yg==" }]);

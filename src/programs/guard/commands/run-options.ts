@@ -160,11 +160,11 @@ function parseCondition(text: string, key: string, isPrefix: boolean): GuardCond
     throw usageError(`--require ${JSON.stringify(text)}: expected ${form}, or != in place of ==`);
   }
   // Taken as text, each of these would differ from every value, so != would always hold.
-  const isUnclear = /^["'=]|\s(&&|\|\|)\s/.test(value);
+  const isUnclear = /^[\p{Quotation_Mark}=]|&&|\|\||[!=]=[^=]/u.test(value);
   if (isUnclear && parseJson(value) === undefined) {
     throw usageError(
       `--require ${JSON.stringify(text)}: expected one == or !=, and a value that is plain or ` +
-        `in double quotes; if the text is meant, write ${JSON.stringify(value)}`,
+        `in straight double quotes; if the text is meant, write ${JSON.stringify(value)}`,
     );
   }
   const comparison = operator === "==" ? { equals: value } : { notEquals: value };
