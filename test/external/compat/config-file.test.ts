@@ -131,7 +131,7 @@ function generate(prng: Prng): string {
   const start = prng.pick(["", "", "--- ", "%YAML 1.1\n--- ", "# a comment\n", "\ufeff"]);
   const text = prng.chance(0.1)
     ? JSON.stringify(json(FILE), null, prng.pick(["", "\t", "  "]))
-    : `${start}${mapping(FILE, "", 0)}\n${prng.pick(["", "", "...\n", "---\npre-vote: false\n"])}`;
+    : `${start}${mapping(FILE, "", 0)}\n${prng.pick(["", "", "", "...\n", "---\n", "---\nother: 1\n", "---\npre-vote: false\n"])}`;
   return text.replaceAll("\n", prng.pick(["\n", "\n", "\r\n", "\r", "\u0085"]));
 }
 
@@ -165,7 +165,11 @@ test("config file: generated YAML and JSON → the same flags as in etcd, or a r
     try {
       settings = readConfigFile(path, text, () => undefined);
     } catch (error) {
-      assert.match(String(error), /a later "<<" also sets/, `${String(error)}\n${shown}`);
+      assert.match(
+        String(error),
+        /a later "<<" also sets|"pre-vote" would have no effect/,
+        `${String(error)}\n${shown}`,
+      );
       continue;
     }
     for (const [name, expected] of Object.entries(results[at])) {

@@ -139,11 +139,23 @@ test("config file: a duplicate key → the last value wins, as in etcd, with a w
   ]);
 });
 
-test("config file: keys after a second --- are ignored as in etcd, with a warning", () => {
-  assert.deepEqual(read("---\nname: a\n---\nbackup-location: /b\n"), {
-    settings: { name: "a" },
-    warned: ["x.yml:3:1: as in etcd, the file is ignored from this separator on: ---"],
-  });
+test("config file: a flag's key after a second --- → refused, unless nothing is lost", () => {
+  for (const rest of [
+    "---\nbackup-location: /b",
+    "---\nclient-transport-security: {client-cert-auth: true}",
+    "---\n---\nname: b",
+    "...\n<<: {client-cert-auth: true}",
+  ])
+    assert.throws(
+      () => read(`---\nname: a\n${rest}\n`),
+      /x\.yml:\d:\d+: .* remove the "---"/,
+      rest,
+    );
+  for (const rest of ["", "# the end\n", "---\n", "name: a\n", "debug: true\n"])
+    assert.deepEqual(read(`name: a\n---\n${rest}`), { settings: { name: "a" }, warned: [] });
+  assert.deepEqual(read("name: a\n---\nkind: b\n").warned, [
+    "x.yml:3:1: unknown key in the configuration file, ignored: kind",
+  ]);
 });
 
 test("config file: a duplicate key of one of Holdfast's lists → both values count", () => {

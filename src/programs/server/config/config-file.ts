@@ -14,7 +14,7 @@ import {
   isNull,
   isScalar,
   type Mapping,
-  parseMapping,
+  parseMappings,
   type Value,
 } from "./yaml-values.ts";
 
@@ -44,7 +44,9 @@ export function readConfigFile(path: string, text: string, warn: Warn): Settings
     throw new ConfigError(`${path} is larger than ${FILE_BYTES_MAX} bytes`);
   }
   const reader = new Reader(warn);
-  reader.read("", TOP, parseMapping(path, text, warn));
+  const [first = new Map(), ...later] = parseMappings(path, text);
+  reader.read("", TOP, first);
+  for (const mapping of later) reader.checkIgnored(mapping);
   return reader.settings;
 }
 
@@ -53,9 +55,16 @@ class Reader {
   /** The key that has set each flag. */
   readonly #keys = new Map<Flag, string>();
   readonly #warn: Warn;
+  #isInFirstDocument = true;
 
   constructor(warn: Warn) {
     this.#warn = warn;
+  }
+
+  /** etcd reads only the first document. Refuses a key of a later one that would have an effect. */
+  checkIgnored(mapping: Mapping): void {
+    this.#isInFirstDocument = false;
+    this.read("", TOP, mapping);
   }
 
   read(prefix: string, section: Section, mapping: Mapping): void {
@@ -119,6 +128,13 @@ class Reader {
     const { place } = entry.key;
     const text = textOf(entry.value, flag);
     if (text === "" && flag.kind !== "string") return;
+    if (!this.#isInFirstDocument) {
+      if (flag.ignored !== undefined || text === this.settings.get(flag.name)) return;
+      throw new ConfigError(
+        `${place}: "${key}" would have no effect, because only the first YAML document is read; ` +
+          'remove the "---" or "..." before it, or remove the key',
+      );
+    }
     if (text === undefined || !isValue(flag, text)) {
       throw new ConfigError(`${place}: "${key}" must be ${WANTED[flag.kind]}`);
     }

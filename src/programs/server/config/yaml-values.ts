@@ -2,7 +2,7 @@
  * Parses a configuration file into values that know their place in it. The library resolves
  * aliases, tags and every style of scalar and collection.
  */
-import { LineCounter, parseDocument, visit } from "yaml";
+import { type Document, LineCounter, parseAllDocuments, visit } from "yaml";
 import { errorText } from "#base";
 import { ConfigError } from "./config-error.ts";
 
@@ -34,33 +34,34 @@ export function isNull(value: Value): boolean {
   return value === null || (isScalar(value) && value.value === null);
 }
 
-/** Returns the file's top-level mapping. Throws ConfigError with path, line and column. */
-export function parseMapping(
-  path: string,
-  text: string,
-  warn: (message: string, key: string) => void,
-): Mapping {
+/** Returns each document's top-level mapping. Throws ConfigError with path, line and column. */
+export function parseMappings(path: string, text: string): Mapping[] {
   const lineCounter = new LineCounter();
   // These end a line in YAML 1.1. The parser does not know them, and could read keys as a comment.
   const lines = text.split(/\r\n|[\n\r\u0085\u2028\u2029]/);
-  const document = parseDocument(lines.join("\n"), {
+  const documents = parseAllDocuments(lines.join("\n"), {
     lineCounter,
-    // With "silent", a second document would be dropped without an error.
     logLevel: "error",
     // As in etcd: yes, no, on and off are booleans, and duplicate keys are allowed.
     version: "1.1",
     uniqueKeys: false,
     intAsBigInt: true,
   });
+  return documents.map((document) => mappingOf(document, { path, lines, lineCounter }));
+}
+
+interface Source {
+  readonly path: string;
+  readonly lines: readonly string[];
+  readonly lineCounter: LineCounter;
+}
+
+function mappingOf(document: Document.Parsed, { path, lines, lineCounter }: Source): Mapping {
   const at = (offset: number): string => {
     const { line, col } = lineCounter.linePos(offset);
     return `${path}:${line}:${col}`;
   };
-  const second = document.errors.find(({ code }) => code === "MULTIPLE_DOCS");
-  if (second !== undefined) {
-    warn(`${at(second.pos[0])}: as in etcd, the file is ignored from this separator on`, "---");
-  }
-  const mistake = document.errors.find((error) => error !== second);
+  const [mistake] = document.errors;
   if (mistake !== undefined) {
     const isTooDeep = document.errors.some(({ code }) => code === "RESOURCE_EXHAUSTION");
     const reason = isTooDeep
