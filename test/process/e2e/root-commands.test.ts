@@ -133,6 +133,21 @@ describe("root's commands", { skip: process.getuid?.() !== 0 || namespacesMissin
     assert.deepEqual(stateOf(), before);
   });
 
+  test("disaster: a copy of member/ in root's empty directory → usable; any other directory stays root's", async (t) => {
+    const { root, data } = await serviceData(t);
+    const [copy, other] = [`${root}/copy`, `${root}/other`];
+    for (const path of [copy, other]) {
+      mkdirSync(path, 0o700);
+      execFileSync("cp", ["-a", `${data}/member`, `${path}/member`]);
+    }
+    const { code, stdout, stderr } = await runPrivately(root, ["disaster", copy]);
+    assert.doesNotMatch(stdout, /FAULT/);
+    assert.equal(code, 0, stdout + stderr);
+    writeFileSync(`${other}/secret`, "");
+    await asMemberUser({ directory: other }, async () => undefined);
+    assert.equal(statSync(other).uid, 0);
+  });
+
   test("asMemberUser: member/ is missing → as the owner of the directory, or of its journal", async (t) => {
     const { data } = await serviceData(t);
     renameSync(`${data}/member`, `${data}/aside`);

@@ -2,7 +2,7 @@
  * For commands that root runs on the files of a service. The service must be able to open what they
  * create, and its user must not gain root's rights by replacing a file with a link.
  */
-import { existsSync, lchownSync, lstatSync, statSync } from "node:fs";
+import { chownSync, existsSync, lchownSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { basename, join, relative, resolve } from "node:path";
 import { unlessCode } from "#base";
 import { DATA_NAMES } from "#io";
@@ -17,6 +17,7 @@ export interface MemberPlace {
   readonly walDirectory?: string | undefined;
 }
 
+const WRITABLE_BY_OTHERS = 0o022;
 /** These name files to rename, wherever those are. */
 const PLANS = [DATA_NAMES.journal, DATA_NAMES.oldMove, DATA_NAMES.oldRecovery];
 
@@ -29,7 +30,26 @@ export async function asMemberUser<P extends MemberPlace, T>(
   work: (reached: P) => Promise<T>,
 ): Promise<T> {
   const owner = process.geteuid?.() === 0 ? memberUserOf(place.directory) : undefined;
-  return owner === undefined ? work(place) : asUser(owner, place, work);
+  if (owner === undefined) return work(place);
+  if (IS_LINUX) giveHolderOfCopy(place.directory, owner);
+  return asUser(owner, place, work);
+}
+
+/**
+ * Root has made `directory` for a copy of `member`, if it holds nothing else and only root can
+ * write to it. The copy's user then gets it, since every command creates at least a lock there.
+ */
+function giveHolderOfCopy(directory: string, { uid, gid }: Owner): void {
+  const pinned = pinDirectory(`${directory}/`);
+  try {
+    const found = statSync(pinned.path);
+    if (found.uid !== 0 || (found.mode & WRITABLE_BY_OTHERS) !== 0) return;
+    if (readdirSync(pinned.path).join("/") !== DATA_NAMES.member) return;
+    const member = lstatSync(`${pinned.path}/${DATA_NAMES.member}`);
+    if (member.isDirectory() && member.uid === uid) chownSync(pinned.path, uid, gid);
+  } finally {
+    pinned.close();
+  }
 }
 
 /**
