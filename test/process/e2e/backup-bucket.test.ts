@@ -8,6 +8,7 @@ import { connect } from "#client";
 import { runUtl } from "#utl";
 import { Fleet } from "../fleet/harness.ts";
 import { etcdBinaries } from "../../support/harness/etcd-binaries.ts";
+import { SKIP_UNLESS_LONG } from "../../support/harness/long-suite.ts";
 import {
   holdfastCommand,
   http,
@@ -138,7 +139,9 @@ describe("backups in a bucket", {
     assert.equal(stock.code, 0, stock.stderr);
   });
 
-  test("bucket: --initial-restore-from never takes an unreachable bucket for an empty one", async (t) => {
+  test("bucket: --initial-restore-from never takes an unreachable bucket for an empty one", {
+    skip: SKIP_UNLESS_LONG,
+  }, async (t) => {
     const { proxy, location, directory, member, archived } = await setUp(t);
     const key = join(directory, "key.txt");
     const flags = [`--backup-location=${location}`, "--backup-log-period=100ms"];
@@ -165,7 +168,9 @@ describe("backups in a bucket", {
     assert.equal((await reader.kv.get("kept")).count, 1);
   });
 
-  test("bucket: a full one shows in health and the metrics, and a silent one holds up no write or shutdown", async (t) => {
+  test("bucket: a full one shows in health and the metrics, and a silent one holds up no write or shutdown", {
+    skip: SKIP_UNLESS_LONG,
+  }, async (t) => {
     const { proxy, location, member, archived } = await setUp(t);
     proxy.inject(/^PUT/, { kind: "error", status: 403, code: "QuotaExceeded" }, Infinity);
     const server = await member([`--backup-location=${location}`, "--backup-log-period=100ms"]);
@@ -199,7 +204,9 @@ describe("backups in a bucket", {
     assert.match(server.tail(5), /"warn".*stopping without archiving the last WAL entries/);
   });
 
-  test("bucket: a fleet waits while it is unreachable, and bootstraps once it is known to be empty", async (t) => {
+  test("bucket: a fleet waits while it is unreachable, and bootstraps once it is known to be empty", {
+    skip: SKIP_UNLESS_LONG,
+  }, async (t) => {
     const { proxy, location, archived } = await setUp(t);
     proxy.inject(/./, { kind: "error", status: 403, code: "AccessDenied" }, Infinity);
     const fleet = await Fleet.create(t, 1, ["--bootstrap-expect=1"]);

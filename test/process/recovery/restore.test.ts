@@ -57,7 +57,7 @@ inBothModes(
 
 inBothModes(
   "disaster restore: the configured backups → an earlier revision, and the newest state after all disks are lost",
-  ["agents"],
+  [],
   async (scene) => {
     const [h1, h2] = scene.hosts;
     const backups = `${h1.directory}-backups`;

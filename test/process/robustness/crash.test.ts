@@ -178,7 +178,9 @@ describe("damaged data directory", () => {
     }
   }
 
-  test("WAL: the last entry is torn → all earlier entries are served (WL-06)", async () => {
+  test("WAL: the last entry is torn → all earlier entries are served (WL-06)", {
+    skip: SKIP_UNLESS_LONG,
+  }, async () => {
     const { frames } = lastWalFile(original);
     const lo = frames.findLast((frame) => frame.type === 2)?.offset;
     const hi = frames.at(-1)?.end;

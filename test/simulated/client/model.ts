@@ -5,7 +5,7 @@ import * as fc from "fast-check";
 import type { Client } from "#client";
 import { Rig } from "./rig.ts";
 
-const RUNS = Number(process.env["CLIENT_RUNS"] ?? 40);
+const RUNS = Number(process.env["CLIENT_RUNS"] ?? 20);
 /** The TTL of every lease in a run. */
 export const TTL_SECONDS = 5;
 

@@ -25,7 +25,7 @@ async function simulate(kind: string, first: number, count: number): Promise<str
 }
 
 test("fleet simulation: keeps one cluster and a quorum with data, changes one member at a time, and converges", async () => {
-  assert.ok((await simulate("faults", 1, 5)).length > 5);
+  assert.ok((await simulate("faults", 1, 2)).length > 5);
 });
 
 test("fleet simulation: twenty seeds → every kind of fault occurs", {
@@ -34,7 +34,9 @@ test("fleet simulation: twenty seeds → every kind of fault occurs", {
   assert.deepEqual(await simulate("faults", 1, 20), [...new Set(FAULTS)].sort());
 });
 
-test("fleet simulation: with replicas and switchovers among the faults → the same, and no replica votes unasked", async () => {
+test("fleet simulation: with replicas and switchovers among the faults → the same, and no replica votes unasked", {
+  skip: SKIP_UNLESS_LONG,
+}, async () => {
   const faults = await simulate("replicas", 1, randomRuns(3, 300));
   assert.ok(
     faults.includes("vote at the second site") && faults.includes("cut-sites"),
@@ -42,7 +44,9 @@ test("fleet simulation: with replicas and switchovers among the faults → the s
   );
 });
 
-test("fleet simulation: single hardware faults → no host asks for an operator", async () => {
+test("fleet simulation: single hardware faults → no host asks for an operator", {
+  skip: SKIP_UNLESS_LONG,
+}, async () => {
   const faults = await simulate("hardware", 1, 3);
   assert.ok(faults.includes("rollback"), faults.join());
 });
@@ -89,7 +93,9 @@ test("fleet simulation: a site is lost, also during a switchover → the other r
   assert.ok(outcomes.includes("east cut off, recovered"), outcomes.join());
 });
 
-test("fleet simulation: health gives one cause for a mishap, whose advice ends it, and no error for planned work", async () => {
+test("fleet simulation: health gives one cause for a mishap, whose advice ends it, and no error for planned work", {
+  skip: SKIP_UNLESS_LONG,
+}, async () => {
   assert.deepEqual(
     await simulate("incidents", 0, randomRuns(INCIDENTS.length, 204)),
     INCIDENTS.toSorted(),

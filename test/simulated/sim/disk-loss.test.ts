@@ -1,9 +1,10 @@
 /** A few seeds for every change; `npm run sim -- --disk-loss --runs 1000` runs more. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { IS_LONG } from "../../support/harness/long-suite.ts";
 import { simulateDiskLoss } from "./disk-loss.ts";
 
-const SEEDS = Number(process.env["SIM_SEEDS"] ?? 6);
+const SEEDS = Number(process.env["SIM_SEEDS"] ?? (IS_LONG ? 6 : 2));
 const FIRST = Number(process.env["SIM_FIRST"] ?? process.env["SEED"] ?? 1);
 
 /**

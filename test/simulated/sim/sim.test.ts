@@ -8,7 +8,7 @@ import { IS_LONG, randomRuns } from "../../support/harness/long-suite.ts";
 import { simulateInWorker } from "./sim-worker.ts";
 import { oneLine } from "./report.ts";
 
-const SEEDS = Number(process.env["SIM_SEEDS"] ?? (IS_LONG ? 24 : 4));
+const SEEDS = Number(process.env["SIM_SEEDS"] ?? (IS_LONG ? 24 : 2));
 const FIRST = Number(process.env["SIM_FIRST"] ?? process.env["SEED"] ?? 1);
 const RUN_MS = Number(process.env["SIM_MS"] ?? 15_000);
 

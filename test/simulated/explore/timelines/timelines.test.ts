@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { SKIP_UNLESS_LONG } from "../../../support/harness/long-suite.ts";
 import { TIMELINE_SCOPES } from "./scopes.ts";
 import { breachText, exploreTimelines } from "./search.ts";
 
 for (const scope of TIMELINE_SCOPES) {
-  test(`explore histories, ${scope.name}: every order of mishaps → no breach`, (t) => {
+  // Their twins with agents on all hosts, and on none, run in CI.
+  const skip = scope.name.endsWith("-some-agents") && SKIP_UNLESS_LONG;
+  test(`explore histories, ${scope.name}: every order of mishaps → no breach`, { skip }, (t) => {
     const { states, breaches } = exploreTimelines(scope, scope.small);
     t.diagnostic(`${states} states`);
     assert.ok(breaches.length === 0, breaches.map(breachText).join("\n"));
