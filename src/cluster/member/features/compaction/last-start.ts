@@ -9,7 +9,9 @@ import type { BootEpoch } from "#wire";
 const KEY = Buffer.from("compaction-followed");
 
 export function hasRunWithoutRecord(rows: Pick<Backend, "get">, now: BootEpoch): boolean {
-  const [base, epoch = 0] = rows.get("local", KEY)?.toString().split(":").map(Number) ?? [];
+  const noted = rows.get("local", KEY)?.toString().split(":").map(Number);
+  // Without the row, no start has followed the record. The first start is the one after the base.
+  const [base, epoch = 0] = noted ?? [now.base, now.base];
   return base === now.base && epoch + 1 < now.epoch;
 }
 
