@@ -116,7 +116,7 @@ const results: JobResult[] = [];
 async function run(job: Job): Promise<void> {
   const minutesMax = MINUTES_MAX[flags.long ? "long" : job.isSimulation ? "simulation" : "short"];
   const result = await runJob(job, { env, names, minutesMax, signal: stop.signal });
-  if (stop.signal.aborted) return;
+  if (stop.signal.aborted) return say(`stopped before its end: ${job.files.join(" ")}`);
   if (names.length > 0 && result.tests.length === 0 && result.badExit === undefined) return;
   results.push(result);
   // Somebody who has chosen the tests wants to see them.
