@@ -43,5 +43,13 @@ test("withRequestedSocket: the operator takes long to answer → the socket stay
       await nextTurn();
     }
     assert.deepEqual(readdirSync(paths.root), ["agent.sock", "disaster.request"]);
+    return true;
   });
+});
+
+test("withRequestedSocket: the socket exists, but nothing listens yet → it asks again", async () => {
+  const paths = pathsOf(temporaryDirectory("socket-request"));
+  writeFileSync(paths.agentSocket, "");
+  const answers = [undefined, undefined, "offer"];
+  assert.equal(await withRequestedSocket(paths.root, async () => answers.shift()), "offer");
 });

@@ -61,7 +61,8 @@ export function openOnRequest(
 
 /**
  * Asks the member that runs on `directory` to open its recovery socket, by creating a request file
- * there. Calls `use` as soon as the socket exists, or after WAIT_MS if it does not appear.
+ * there. Calls `use` as soon as the socket exists, and again while it resolves to undefined: the
+ * file exists a moment before the member listens. The last call is after WAIT_MS.
  */
 export async function withRequestedSocket<T>(directory: string, use: () => Promise<T>): Promise<T> {
   const { socketRequest, agentSocket } = pathsOf(directory);
@@ -71,8 +72,11 @@ export async function withRequestedSocket<T>(directory: string, use: () => Promi
   const file = openSync(socketRequest, "wx");
   const renewal = setInterval(() => futimesSync(file, new Date(), new Date()), RENEW_MS);
   try {
-    for (let waitedMs = 0; waitedMs < WAIT_MS && !existsSync(agentSocket); waitedMs += POLL_MS)
+    for (const endMs = performance.now() + WAIT_MS; performance.now() < endMs;) {
+      const answer = existsSync(agentSocket) ? await use() : undefined;
+      if (answer !== undefined) return answer;
       await delay(POLL_MS);
+    }
     return await use();
   } finally {
     clearInterval(renewal);
