@@ -1,13 +1,20 @@
 /** What a run of the tests prints: a line for each job, its failures, and the times. */
-import type { JobResult } from "./job.ts";
+import type { Job, JobResult } from "./job.ts";
 
 const FAILURE_LINES_MAX = 80;
 const SLOWEST_SHOWN = 10;
 
-function label({ job: { files, env = {} } }: JobResult): string {
-  const settings = Object.entries(env).map(([name, value]) => `${name}=${value} `);
+/** The job's own variables, as they stand before a shell command. */
+function envPrefix({ env = {} }: Job): string {
+  return Object.entries(env)
+    .map(([name, value]) => `${name}=${value} `)
+    .join("");
+}
+
+function label({ job }: JobResult): string {
+  const { files } = job;
   const more = files.length > 1 ? ` and ${files.length - 1} more files` : "";
-  return `${settings.join("")}${files[0]}${more}`;
+  return `${envPrefix(job)}${files[0]}${more}`;
 }
 
 export function progressLine(result: JobResult): string {
@@ -35,9 +42,8 @@ export function failureText(result: JobResult, again: string): string {
     texts.push(`${label(result)} ${badExit}\n${output}`);
   }
   const named = job.files.filter((path) => failed.some(({ file }) => file === path));
-  const settings = Object.entries(job.env ?? {}).map(([name, value]) => `${name}=${value} `);
   texts.push(
-    `again: ${settings.join("")}${again} ${(named.length > 0 ? named : job.files).join(" ")}`,
+    `again: ${envPrefix(job)}${again} ${(named.length > 0 ? named : job.files).join(" ")}`,
   );
   return texts.map(marked).join("");
 }
