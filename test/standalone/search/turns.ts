@@ -27,6 +27,7 @@ const RUNS = 15;
 export function roundOf(seed: number, directory: string): Turn[] {
   const rows = join(directory, "coverage", "lifecycle.txt");
   const pairs = join(directory, "coverage", "clients.jsonl");
+  // The seed grows by SEEDS_PER_ROUND, so each round fuzzes the next parser.
   const parser = TARGET_NAMES[Math.floor(seed / SEEDS_PER_ROUND) % TARGET_NAMES.length];
   return [
     {

@@ -35,7 +35,7 @@ export interface Compaction {
   readonly distrustsRecord: boolean;
   /** The modes that the member may have run with before this start. */
   readonly candidates: readonly Retention[];
-  /** Whether the member did so at any time before this start. */
+  /** Whether the member compacted for space at any time before this start. */
   readonly hasCompactedForSpace: boolean;
   /** Makes this the mode of a member under an agent, until the fleet has recorded one. */
   inherit(retention: Retention): void;

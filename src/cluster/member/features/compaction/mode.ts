@@ -68,7 +68,11 @@ export function likelyModes(request: CompactionRequest | undefined): Retention[]
   return [DEFAULT_MODE, ...(asked ?? []).filter((mode) => mode !== undefined)];
 }
 
-/** A doubt ends when the record changes, or when the flags or the voters confirm its mode. */
+/**
+ * Whether the member must still ignore `doubted`, the mode that the record had at its start, which
+ * may be stale. That ends when the record changes, or when `own`, the mode that its flags or the
+ * other voters give, is the same.
+ */
 export function isInDoubt(
   doubted: Retention,
   recorded: CompactionMode | undefined,
